@@ -95,8 +95,11 @@ export class AdminClient {
     return (await this.call('POST', '/api/init', access)) as { clusterId: string; next?: string };
   }
 
-  async drain(undo = false): Promise<{ node: number; leads: number; warnings?: string[] }> {
-    return (await this.call('POST', '/api/drain', { undo })) as { node: number; leads: number };
+  async drain(undo = false, force = false): Promise<{ node: number; leads: number; warnings?: string[] }> {
+    return (await this.call('POST', '/api/drain', { undo, ...(force && { force }) })) as {
+      node: number;
+      leads: number;
+    };
   }
 
   async moves(): Promise<readonly MoveStatus[]> {

@@ -85,7 +85,7 @@ export interface AdminSource {
    * True: other nodes lead what this one leads, until it is told otherwise or started again; clients are served all the same. Rejects when
    * nobody else can, and tells what it has changed by then. False: it takes part as any other.
    */
-  setDrained(isDrained: boolean, onWarning?: (warning: string) => void): Promise<void>;
+  setDrained(isDrained: boolean, onWarning?: (warning: string) => void, force?: boolean): Promise<void>;
   /** Raises the cluster version past every hold; rejects unless all members answer and run this release. */
   finishUpgrade(): Promise<FinishedUpgrade>;
   /** Makes `node` the leader of the tablet; resolves when it is, rejects when it cannot be. */

@@ -129,10 +129,10 @@ export const ROUTES: readonly Route[] = [
     access: 'superuser',
     path: '/api/drain',
     summary:
-      'Hands the leadership of this node over; it leads nothing until `{"undo": true}`, or until it is started again. Refused when no other node can lead, or a switchover would be refused. The answer has the `warnings` of that switchover.',
+      'Hands the leadership of this node over; it leads nothing until `{"undo": true}`, or until it is started again. Refused when no other node can lead, or a switchover would be refused. With `{"force": true}` that switchover is forced. The answer has its `warnings`.',
     answer: (source, { body }) =>
-      planned({}, async ({ onWarning }) => {
-        await source.setDrained(!isUndo(body), onWarning);
+      planned(body, async ({ onWarning, force }) => {
+        await source.setDrained(!isUndo(body), onWarning, force);
         const status = source.status();
         return { node: status.self, leads: tabletsLedBy(status, status.self).length };
       }),
@@ -141,7 +141,7 @@ export const ROUTES: readonly Route[] = [
     method: 'POST',
     access: 'superuser',
     path: '/api/nodes/:id/drain',
-    summary: 'The same for any node.',
+    summary: 'The same for any node, but never by force.',
     answer: async (source, request) => {
       const node = nodeIn(source.status(), request);
       return planned({}, async ({ onWarning }) => ({

@@ -7,7 +7,7 @@ import { drainLines } from './dry-run.ts';
 export const drainCommand: Command = {
   name: 'drain',
   summary: 'move all leadership away from a node, for maintenance',
-  details: `Hands everything that NODE leads over to other nodes, without failing requests. NODE leads nothing until you run the command with --undo or restart the node. Clients may stay connected to it. If no other node can take over, or pg switchover would refuse, the command refuses, and says what it has handed over by then, if anything. A node that gets SIGTERM drains itself before it exits.
+  details: `Hands everything that NODE leads over to other nodes, without failing requests. NODE leads nothing until you run the command with --undo or restart the node. Clients may stay connected to it. If no other node can take over, or pg switchover would refuse, the command refuses, and says what it has handed over by then, if anything. --force goes on where pg switchover --force would. A node that gets SIGTERM drains itself before it exits.
 
   folkmoot drain node-2 --dry-run
   folkmoot drain node-2
@@ -24,7 +24,7 @@ export const drainCommand: Command = {
       for (const line of drainLines(status, node.name, await target.planDrain())) print(line);
       return ExitCode.ok;
     }
-    const { leads, warnings = [] } = await target.drain(options.undo);
+    const { leads, warnings = [] } = await target.drain(options.undo, options.force);
     for (const warning of warnings) print(`warning: ${warning}`);
     if (options.undo) {
       print(`${node.name} leads again what it is to lead, as soon as it has caught up`);

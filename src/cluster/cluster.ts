@@ -256,11 +256,12 @@ export class Cluster implements Router, Tunnels {
     return this.#catalog.lease.state === 'held';
   }
 
-  get folderHistory(): { clusterId: string; origin: string; rolledBack: number } {
-    const { clusterId, cloning } = this.#node.identity.current;
+  get folderHistory(): { clusterId: string; origin: string; rolledBack: number; isCloned: boolean } {
+    const { clusterId, cloning, clonedAs } = this.#node.identity.current;
     return {
       clusterId,
       origin: cloning?.origin ?? clusterId,
+      isCloned: clonedAs === clusterId,
       rolledBack: this.#membership.copies.lineage.rolledBackGeneration,
     };
   }

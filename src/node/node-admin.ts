@@ -148,9 +148,9 @@ export class NodeAdmin implements AdminSource {
     return machine?.place.number === 1 ? machine.link : undefined;
   }
 
-  async setDrained(isDrained: boolean, onWarning?: (warning: string) => void): Promise<void> {
+  async setDrained(isDrained: boolean, onWarning?: (warning: string) => void, force = false): Promise<void> {
     const own = async (isNow: boolean): Promise<void> => {
-      if (isNow) for (const warning of await this.#drain.drain()) onWarning?.(warning);
+      if (isNow) for (const warning of await this.#drain.drain(force)) onWarning?.(warning);
       else this.#drain.undo();
     };
     const other = (node: NodeId, isNow: boolean): Promise<unknown> => this.console.setDrained(node, isNow, onWarning);
@@ -181,8 +181,14 @@ export class NodeAdmin implements AdminSource {
     return this.#parts.cluster.administration.request({ type: 'removeReplica', tablet, node });
   }
 
-  removeNode(node: NodeId, isForced = false): Promise<void> {
-    return this.#parts.cluster.administration.request({ type: 'removeNode', node, isForced });
+  async removeNode(node: NodeId, isForced = false): Promise<void> {
+    const { cluster, groups, clock } = this.#parts;
+    for (const group of groups.all) {
+      if (isForced || group.record?.primary !== node || !cluster.isAlive(node)) continue;
+      const forcedBy = `folkmoot pg switchover --force --group=${group.id} first`;
+      await new PlannedOperations(group, cluster.rpc, clock).checkRemoval({ forcedBy });
+    }
+    await cluster.administration.request({ type: 'removeNode', node, isForced });
   }
 
   async setReplicationFactor(factor: number): Promise<void> {

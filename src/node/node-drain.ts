@@ -7,7 +7,6 @@ import { NOTHING_CHANGED, type Obstacle, type PlannedOptions } from '../base/obs
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeId } from '../cluster/view.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
-import { FIRST_GROUP } from '../pg/group/group-record.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { PlannedOperations } from '../pg/planned/planned-operations.ts';
 import { POSTGRES_PATIENCE_MS } from './postgres-groups.ts';
@@ -28,18 +27,21 @@ export class NodeDrain {
   }
 
   /** Who would take over each primary of this node. Rejects as a switchover of any of them would, and changes nothing. */
-  successors(undone?: AbortSignal): Promise<[PostgresGroup, NodeId][]> {
+  successors(undone?: AbortSignal, force = false): Promise<[PostgresGroup, NodeId][]> {
     const choose = async (group: PostgresGroup): Promise<[PostgresGroup, NodeId]> => {
       const obstaclesOf = (node: NodeId): Obstacle[] => this.#obstaclesOf(node, undone);
-      return [group, await this.#planned(group).checkSwitchover(POSTGRES_PATIENCE_MS, optionsFor(group), obstaclesOf)];
+      return [
+        group,
+        await this.#planned(group).checkSwitchover(POSTGRES_PATIENCE_MS, this.#optionsFor(force), obstaclesOf),
+      ];
     };
     return Promise.all(this.#groups.all.filter((group) => this.#mustHandOver(group)).map(choose));
   }
 
   /** Resolves with the warnings of its switchovers. */
-  drain(): Promise<readonly string[]> {
+  drain(force = false): Promise<readonly string[]> {
     const undone = this.#undo.signal;
-    const drained = this.#last.then(() => this.#drain(undone));
+    const drained = this.#last.then(() => this.#drain(undone, force));
     this.#last = drained.catch(() => undefined);
     return drained;
   }
@@ -51,10 +53,10 @@ export class NodeDrain {
     this.#cluster.leadAgain();
   }
 
-  async #drain(undone: AbortSignal): Promise<readonly string[]> {
+  async #drain(undone: AbortSignal, force: boolean): Promise<readonly string[]> {
     const cluster = this.#cluster;
     const self = cluster.identity.node;
-    await this.successors(undone);
+    await this.successors(undone, force);
     undone.throwIfAborted();
     const wasDrained = cluster.isDrained(self);
     await cluster.leadNothing(this.#tabletsTimeout_ms);
@@ -63,7 +65,7 @@ export class NodeDrain {
     try {
       for (const group of this.#groups.all) {
         if (!this.#mustHandOver(group)) continue;
-        const primary = await this.#handOver(group, undone, (warning) => warnings.add(warning));
+        const primary = await this.#handOver(group, undone, force, (warning) => warnings.add(warning));
         if (primary !== self) moves.push(`The primary of group ${group.id} has moved to ${this.#nameOf(primary)}.`);
       }
       undone.throwIfAborted();
@@ -83,8 +85,13 @@ export class NodeDrain {
     }
   }
 
-  async #handOver(group: PostgresGroup, undone: AbortSignal, onWarning: (warning: string) => void): Promise<NodeId> {
-    const options = { ...optionsFor(group), onWarning };
+  async #handOver(
+    group: PostgresGroup,
+    undone: AbortSignal,
+    force: boolean,
+    onWarning: (warning: string) => void,
+  ): Promise<NodeId> {
+    const options = { ...this.#optionsFor(force), onWarning };
     const obstaclesOf = (node: NodeId): Obstacle[] => this.#obstaclesOf(node, undone);
     const primary = await this.#planned(group).switchover(0, POSTGRES_PATIENCE_MS, options, obstaclesOf);
     // Its own drain may have ended between the last look and the change of the record.
@@ -116,13 +123,13 @@ export class NodeDrain {
     return new PlannedOperations(group, this.#cluster.rpc, this.#cluster.clock);
   }
 
+  #optionsFor(force: boolean): PlannedOptions {
+    return { force, forcedBy: `folkmoot drain ${this.#nameOf(this.#cluster.identity.node)} --force` };
+  }
+
   #nameOf(node: NodeId): string {
     return this.#cluster.metadata.nodes.get(node)?.name ?? `node ${node}`;
   }
-}
-
-function optionsFor({ id }: PostgresGroup): PlannedOptions {
-  return { forcedBy: `folkmoot pg switchover --force${id === FIRST_GROUP ? '' : ` --group=${id}`}` };
 }
 
 /** A switchover that refuses knows only that it has changed nothing itself. */

@@ -10,6 +10,10 @@ import { CqlServer } from '../../src/transfer/cassandra/server.ts';
 import { CALM, createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, RunningCommand } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
+import { runSql } from '../support/postgres-load.ts';
+import { hasPostgres } from '../support/probes.ts';
+import { needs } from '../support/programs.ts';
+import { subscribeToCounter } from '../support/subscription.ts';
 
 const PATIENT = { timeout: 240_000 };
 const WAIT = { timeout: DEADLINE_MS, interval: 100 };
@@ -164,5 +168,27 @@ test(
     await expect.poll(async () => (await statusOf(first)).tablets.length, WAIT).toBe(4);
     await cluster.stop(first);
     await expectRestored(cluster.nodes[1] as ClusterNode);
+  },
+);
+
+test.skipIf(!hasPostgres)(
+  `a restored copy runs no subscription of the original${needs(hasPostgres, 'PostgreSQL')}`,
+  async () => {
+    const [original, cluster] = await newCluster(1, 1, { postgres: 'on' });
+    const publisher = await subscribeToCounter(original);
+    const target = join(folder, 'subscribed');
+    expect(await folkmoot('backup', target, hostOf(original))).toMatchObject({ code: 0 });
+    await cluster.stop(original);
+    const calls = publisher.calls;
+
+    const [copy] = await newCluster(1, 1, { postgres: 'on' });
+    const { code, stdout } = await folkmoot('restore', target, hostOf(copy));
+    expect([code, await runSql(copy, 'SELECT subenabled FROM pg_subscription'), publisher.calls]).toEqual([
+      0,
+      [{ subenabled: false }],
+      calls,
+    ]);
+    await runSql(copy, /ALTER SUBSCRIPTION feed ENABLE; -- in the database postgres/.exec(stdout)?.[0] ?? stdout);
+    await expect.poll(() => publisher.calls, WAIT).toBeGreaterThan(calls);
   },
 );

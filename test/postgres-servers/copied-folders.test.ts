@@ -14,6 +14,7 @@ import { folkmoot } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
 import { untilReplicated } from '../support/load.ts';
 import { groupOf, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
+import { subscribeToCounter } from '../support/subscription.ts';
 
 const POLL = { timeout: DEADLINE_MS / 2, interval: 100 };
 
@@ -110,14 +111,16 @@ describe.skipIf(!hasPostgres)(`copies of folders with SQL${needsPostgres}`, { ti
     await cluster.start(primary);
   });
 
-  test('a clone has the newest commit among its copies, and then fails over as usual', async () => {
+  test('a clone has the newest commit among its copies, runs no subscription, and then fails over as usual', async () => {
     const [primary, older, newest] = await wholeGroup();
+    const publisher = await subscribeToCounter(primary);
     await snapshot(primary);
     await cluster.stop(older);
     await runSql(primary, "INSERT INTO notes VALUES ('in the last copy only')");
     await cluster.stop(newest);
     await cluster.stop(primary);
     await putBack(primary);
+    const calls = publisher.calls;
     for (const { dataFolder } of cluster.nodes) {
       expect((await folkmoot('clone', 'staging', `--data=${dataFolder}`)).code).toBe(0);
     }
@@ -128,5 +131,11 @@ describe.skipIf(!hasPostgres)(`copies of folders with SQL${needsPostgres}`, { ti
     await cluster.kill(first);
     await untilGroup(cluster, 'another primary', (group) => ![0, first.id].includes(group.primary));
     expect(await notesAt(second)).toContain('in the last copy only');
+    expect([await runSql(second, 'SELECT subenabled FROM pg_subscription'), publisher.calls]).toEqual([
+      [{ subenabled: false }],
+      calls,
+    ]);
+    await runSql(second, 'ALTER SUBSCRIPTION feed ENABLE');
+    await expect.poll(() => publisher.calls, POLL).toBeGreaterThan(calls);
   });
 });

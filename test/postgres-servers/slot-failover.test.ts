@@ -154,8 +154,8 @@ async function expectRefusalUnlessForced(cluster: Cluster, primary: ClusterNode)
   ]);
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*--force/s) });
   expect(refused.stderr).not.toContain('unmarked');
-  expect(notDrained).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*pg switchover --force/s) });
-  expect(dryRun).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*pg switchover --force/s) });
+  expect(notDrained).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*drain \S+ --force/s) });
+  expect(dryRun).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*drain \S+ --force/s) });
   expect(await switchOver('--force')).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/slot unmarked.*slot unread/s),

@@ -6,7 +6,7 @@ import { AdminClient } from '../../src/admin/admin-client.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { commandAt } from '../support/postgres-groups.ts';
-import { askServer, connectPostgres, isWhole, PostgresWriters, untilGroup } from '../support/postgres-load.ts';
+import { askServer, connectPostgres, groupOf, isWhole, PostgresWriters, untilGroup } from '../support/postgres-load.ts';
 
 const SETTLE_MS = 240_000;
 const SLEEPERS = "SELECT count(*)::int FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
@@ -75,10 +75,36 @@ describe.skipIf(!hasPostgres)(`an orderly stop${needsPostgres}`, { timeout: SETT
     expect(answer).toBe(true);
   });
 
-  test('is prepared by a drain, which warns of what the change of primary empties', async () => {
+  test('of all nodes at once keeps unlogged tables, also when the primary starts last', async () => {
+    const primary = await startAll();
+    await askServer(primary, 'CREATE UNLOGGED TABLE kept AS SELECT generate_series(1, 100)');
+    await Promise.all(cluster.nodes.map((node) => cluster.stop(node)));
+    const others = cluster.nodes.filter((node) => node !== primary);
+    await Promise.all(others.map((node) => cluster.start(node, { ready: false })));
+    const notes = async () => (await groupOf(cluster, others[0] as ClusterNode)).servers.map(({ note }) => note).join();
+    await expect.poll(notes).toMatch(/unlogged|serving/);
+    expect(await askServer(await startAll(), 'SELECT count(*)::int FROM kept')).toBe(100);
+
+    // One node alone is never refused, and its standbys have followed it since.
+    await askServer(primary, 'CREATE TABLE since AS SELECT 7 AS n');
+    await cluster.stop(primary);
+    const next = await startAll();
+    expect([next === primary, await askServer(next, 'SELECT n FROM since')]).toEqual([false, 7]);
+  });
+
+  test('is prepared by a drain, which empties an unlogged table only by force', async () => {
     const primary = await startAll();
     await askServer(primary, 'CREATE UNLOGGED TABLE scratch AS SELECT 1');
-    expect(await commandAt(primary, 'drain', primary.name)).toMatchObject({
+    for (const words of [
+      ['drain', primary.name],
+      ['pg', 'switchover'],
+      ['remove', primary.name],
+    ])
+      expect(await commandAt(primary, ...words)).toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(/unlogged tables.*scratch.*--force/s),
+      });
+    expect(await commandAt(primary, 'drain', primary.name, '--force')).toMatchObject({
       code: 0,
       stdout: expect.stringMatching(/^warning: .*unlogged tables/),
     });
@@ -87,7 +113,7 @@ describe.skipIf(!hasPostgres)(`an orderly stop${needsPostgres}`, { timeout: SETT
 
   test("is prepared by the console's drain on any node, with the same warnings", async () => {
     const primary = await startAll();
-    await askServer(primary, 'CREATE UNLOGGED TABLE IF NOT EXISTS scratch AS SELECT 1');
+    await askServer(primary, 'CREATE UNLOGGED TABLE empty (n int)');
     const { host, ports } = cluster.nodes.find((node) => node !== primary) as ClusterNode;
     const login = () => ({ user: 'postgres', password: 'postgres' });
     const admin = new AdminClient({ host, port: ports.admin, login }, SETTLE_MS);

@@ -6,6 +6,7 @@ import { unavailable } from '../../cluster/backup/messages.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { GroupState, RecoveryPlan } from '../../pg/backup/calls.ts';
 import type { GroupId } from '../../pg/group/group-record.ts';
+import { WHY_DISABLED } from '../../pg/server/subscriptions.ts';
 import { DEFAULTS_MARK } from '../../postgres-rules/defaults.ts';
 import { megabytes, Progress } from '../progress.ts';
 import type { Seal, SealRef } from '../repository/types.ts';
@@ -63,7 +64,8 @@ export class GroupRestore implements SqlRestore {
     await this.#applySettings(detail.settings, group);
     const node = recovererIn(group);
     const pieces = piecesOf(lineage, this.#part);
-    const id = await this.#recover(node, planOf(detail, pieces), pieces);
+    const { id, enablingStatements } = await this.#recover(node, planOf(detail, pieces), pieces);
+    this.#reportSubscriptions(enablingStatements);
     report('SQL is recovered; the servers of the group take it over');
     group = await this.#serving();
     for (let attempt = 0; !hasAdopted(group, detail); attempt += 1) {
@@ -98,8 +100,16 @@ export class GroupRestore implements SqlRestore {
     report(`restored the ${subject} into "${as}"`);
   }
 
-  /** Resolves with the id of the node's stage. */
-  async #recover(node: NodeId, plan: RecoveryPlan, pieces: readonly Piece[]): Promise<string> {
+  #reportSubscriptions(enablingStatements: readonly string[] | undefined): void {
+    const { report } = this.options;
+    if (enablingStatements === undefined)
+      report('warning: this node runs release 0.6, which leaves SQL subscriptions enabled');
+    else if (enablingStatements.length > 0)
+      for (const line of [`${WHY_DISABLED}.`, ...enablingStatements]) report(line);
+  }
+
+  /** Resolves with the id of the node's stage, and its last answer. */
+  async #recover(node: NodeId, plan: RecoveryPlan, pieces: readonly Piece[]) {
     const { link, repository, report, signal } = this.options;
     const { id, next } = (await askSql(link, 'sql-stage', plan, { node })).result;
     const progress = new Progress(report, 'loading SQL', plan.bytes);
@@ -112,8 +122,11 @@ export class GroupRestore implements SqlRestore {
       progress.add(object.bytes);
     }
     if (next < pieces.length) report('PostgreSQL replays its log');
-    while (!(await askSql(link, 'sql-recover', { id }, { node })).result.isDone) signal.throwIfAborted();
-    return id;
+    for (;;) {
+      const { result } = await askSql(link, 'sql-recover', { id }, { node });
+      if (result.isDone) return { id, ...result };
+      signal.throwIfAborted();
+    }
   }
 
   /** What was set on the new cluster stays: its machines may be smaller. The defaults are those of the backup's cluster. */

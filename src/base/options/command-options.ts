@@ -206,8 +206,8 @@ export const COMMAND_OPTIONS = {
     default: false,
     placeholder: '',
     description:
-      'With `recover`: proceed although the data directory lists no node besides the survivors. With `pg switchover`, `pg move`, `pg upgrade` and `standby`: proceed although the command reports that something will be lost or broken.',
-    commands: ['recover', 'pg', 'standby'],
+      'With `recover`: proceed although the data directory lists no node besides the survivors. With `drain`, `pg switchover`, `pg move`, `pg upgrade` and `standby`: proceed although the command reports that something will be lost or broken.',
+    commands: ['drain', 'recover', 'pg', 'standby'],
     reloadable: false,
     flagOnly: true,
   },

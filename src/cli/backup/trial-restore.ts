@@ -83,7 +83,7 @@ async function makeNode(
 class TrialOfSql extends PostgresRestore {
   protected override async restoreGroup(group: GroupRestore, lineage: readonly Seal[]): Promise<void> {
     const { link, signal, report } = group.options;
-    // Subscriptions would take changes away from the real cluster, and extensions would run their jobs.
+    // Extensions would run their jobs.
     await askSql(link, 'sql-set', { name: 'max_worker_processes', value: '0' });
     await group.restore(lineage);
     let bytes = 0;

@@ -9,7 +9,8 @@ import { LINEAGE_FILE } from './lineage-file.ts';
 export async function cloneFolder(disk: Disk, folder: string, name: string): Promise<Identity> {
   const identity = await readMember(disk, folder);
   const origin = identity.cloning?.origin ?? identity.clusterId;
-  return await leaveCluster(disk, folder, identity, derivedClusterId(origin, name));
+  const clonedAs = derivedClusterId(origin, name);
+  return await leaveCluster(disk, folder, { ...identity, clonedAs }, clonedAs);
 }
 
 export async function readMember(disk: Disk, folder: string): Promise<Identity> {

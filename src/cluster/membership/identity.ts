@@ -51,6 +51,8 @@ export interface Identity {
   readonly vote?: { readonly founder: string; readonly attempt: number } | undefined;
   /** The folder is a copy from the cluster `origin`, and not all of its replicas have had a leader since (clone.ts). */
   readonly cloning?: { readonly origin: string } | undefined;
+  /** The id that `folkmoot clone` has given it. While that is `clusterId`, the original may be running beside it. */
+  readonly clonedAs?: string;
   /** The last recovery that this folder was a survivor of. */
   readonly recovery?: Recovery;
   /** As last heard; 1 when left out. Stored as the version of the file, so that older software does not open the folder. */
@@ -123,7 +125,7 @@ export async function readIdentity(disk: Disk, folder: string): Promise<Identity
   const { clusterVersion = parsed.version } = parsed;
   const raised = clusterVersion > FIRST_VERSION ? { clusterVersion } : {};
   const { clusterId, node, epoch, token = '', seeds, voters = [], begun = node !== 0, firstAccess, isStrict } = parsed;
-  const { vote, cloning, recovery } = parsed;
+  const { vote, cloning, clonedAs, recovery } = parsed;
   const known = {
     clusterId,
     node,
@@ -136,6 +138,7 @@ export async function readIdentity(disk: Disk, folder: string): Promise<Identity
     ...(clusterVersion !== parsed.version && { hasSortedFiles: true }),
     ...(vote && { vote }),
     ...(cloning && { cloning }),
+    ...(clonedAs && { clonedAs }),
     ...(recovery && { recovery }),
   };
   const identity = isStrict === true ? { ...known, isStrict } : known;

@@ -5,19 +5,30 @@
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { isThere } from '../../base/absence.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { ownParameters } from '../../postgres-rules/own-session.ts';
 import { Unpacker } from '../server/base-backup.ts';
 import { Configuration, replaceFile } from '../server/configuration.ts';
-import { makePrivate, prepareFolders, removeRecovery, type ServerFolders, syncTree } from '../server/folders.ts';
+import {
+  makePrivate,
+  prepareFolders,
+  removeRecovery,
+  type ServerFolders,
+  SOCKET_NAME,
+  syncTree,
+} from '../server/folders.ts';
 import { Guardian } from '../server/guardian.ts';
 import { segmentFileName } from '../server/log-spool.ts';
 import { untilSome } from '../server/operations.ts';
 import type { RecoveryPlace } from '../server/postgres-server.ts';
 import { Postmaster } from '../server/postmaster.ts';
+import { disableSubscriptions, NO_WORKERS } from '../server/subscriptions.ts';
 import { giveTo } from '../server/system-user.ts';
 import { historyFileName } from '../server/timeline-history.ts';
+import { WireClient } from '../server/wire-client.ts';
 import type { Content, RecoveryPlan } from './calls.ts';
 import { segmentStart, timelineAt } from './log-layout.ts';
 import { emptyTablespaceLocations, OVERLAP_BYTES } from './tablespace-records.ts';
@@ -29,7 +40,7 @@ const SETTINGS = [
   'recovery_target_action=promote',
   'hot_standby=off',
   'autovacuum=off',
-  'max_logical_replication_workers=0',
+  NO_WORKERS,
   'max_worker_processes=0',
   'wal_keep_size=0',
   'fsync=off',
@@ -95,6 +106,14 @@ export class Recovery {
     } finally {
       await guardian.release();
     }
+  }
+
+  /** Within `run`. Resolves with the statements that enable them again. */
+  async disableSubscriptions(signal: AbortSignal): Promise<string[]> {
+    const socket = connect({ path: join(this.#folders.socket, SOCKET_NAME), signal });
+    const parameters = { ...ownParameters(this.#place.binaries.majorVersion), database: 'postgres' };
+    const client = await WireClient.open(socket, parameters);
+    return disableSubscriptions((sql) => client.query(sql)).finally(() => client.close());
   }
 
   /** Leaves the recovered data where `LocalServer.adoptRestored` finds it. */

@@ -44,9 +44,11 @@ export class RestoreService {
       await this.#find(id).put(index, content, data);
       return DONE;
     },
-    'sql-recover': async ({ id }) => ({
-      result: { isDone: (await within(POLL_MS, this.#find(id).recover())) !== null },
-    }),
+    'sql-recover': async ({ id }) => {
+      const stage = this.#find(id);
+      const isDone = (await within(POLL_MS, stage.recover())) !== null;
+      return { result: { isDone, enablingStatements: stage.enablingStatements } };
+    },
     'sql-adopt': ({ id, epoch }) => this.#adopt(id, epoch).then(() => DONE),
   } satisfies Partial<SqlHandlers>;
 

@@ -13,6 +13,8 @@ export class Stage {
   next = 0;
   /** Nothing more can be done with it. */
   isOver = false;
+  /** For the subscriptions that the recovery has disabled. */
+  enablingStatements: readonly string[] = [];
   readonly #place: RecoveryPlace;
   readonly #reserve: DatabaseCopy['reserve'];
   readonly #stop = new AbortController();
@@ -61,7 +63,9 @@ export class Stage {
     const { database } = this.plan;
     const { signal } = this.#stop;
     if (database === undefined) {
-      await recovery.run(signal);
+      await recovery.run(signal, async () => {
+        this.enablingStatements = await recovery.disableSubscriptions(signal);
+      });
       await recovery.keep();
     } else {
       await recovery.run(signal, (source) =>

@@ -175,7 +175,7 @@ export class FedMember {
       ...(record?.readers && { readers: readersOf(record).map(({ node }) => node) }),
       ...(this.#lostBase !== 0 && { lostBase: this.#lostBase }),
       ...(point && { fed: { base: point.base, end: point.end } }),
-      ...(this.#parts.isStopping() && { isStopping: true }),
+      ...(this.#parts.stopHold.isStopping && { isStopping: true }),
       ...(this.#diskGuard.isFull && { isFull: true }),
     };
   }

@@ -29,6 +29,8 @@ export interface DurableState {
   readonly isOutdated?: boolean;
   /** Its folder was cloned, and the new cluster has not served yet. */
   readonly isClone?: boolean;
+  /** The epoch in which it last stopped together with a primary that had unlogged tables (failover/stop-hold.ts). */
+  readonly stoppedIn?: number;
   /** The last epoch whose base backup it has adopted, in a standby cluster. */
   readonly fedSince?: number;
 }

@@ -7,6 +7,8 @@ export interface FolderHistory {
   readonly origin: string;
   /** Changes each time that the folder is found to be rolled back; 0 for never. */
   readonly rolledBack: number;
+  /** `clusterId` has come from `folkmoot clone`. After `folkmoot recover`, which also gives a new one, there is no original. */
+  readonly isCloned?: boolean;
 }
 
 /** The same object when there is nothing new. `isServed`: a primary of this cluster has been heard to serve. */

@@ -34,6 +34,8 @@ export interface MemberReport {
   readonly isFull?: boolean;
   /** Its node is about to stop (stop-hold.ts); left out by all others, and by older software. */
   readonly isStopping?: boolean;
+  /** From a primary that stops, unless it is known to have no unlogged relations. Release 0.6 leaves it out. */
+  readonly hasUnlogged?: boolean;
   /** Whether it may be taken into the group. Left out by older software, which knows no changes of members. */
   readonly mayJoin?: boolean;
   /** See `isWitness` in next-step.ts; left out by older software. */

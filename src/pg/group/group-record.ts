@@ -66,6 +66,8 @@ export interface Pledge {
   readonly lsn: string;
   /** From a clone: the servers are copies of different moments, so only all of them together have the newest commit. */
   readonly needsAll?: boolean;
+  /** The last primary, which has not run since its clean shutdown, and so still has its unlogged tables. Release 0.6 ignores it. */
+  readonly hasUnlogged?: boolean;
   /** The logical slots of which it has a valid copy; left out when the group has none, and below cluster version 5. */
   readonly slots?: readonly string[] | undefined;
 }

@@ -130,8 +130,9 @@ function applied(
     case 'released':
       return request.node === record.deposed && !record.released ? { ...record, released: true } : record;
     case 'pledge': {
-      const { node, dataEpoch, lsn, needsAll, slots } = request;
-      return pledge(record, { node, dataEpoch, lsn, ...(needsAll && { needsAll }), ...(slots && { slots }) }, facts);
+      const { node, dataEpoch, lsn, needsAll, hasUnlogged, slots } = request;
+      const remarks = { ...(needsAll && { needsAll }), ...(hasUnlogged && { hasUnlogged }), ...(slots && { slots }) };
+      return pledge(record, { node, dataEpoch, lsn, ...remarks }, facts);
     }
     case 'promoted':
       return promoted(record, request);

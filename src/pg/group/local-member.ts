@@ -16,6 +16,7 @@ import { LeaseSupport } from './failover/lease-support.ts';
 import { PrimaryLease } from './failover/primary-lease.ts';
 import { SilenceWatch } from './failover/silence-watch.ts';
 import { StallWatch } from './failover/stall-watch.ts';
+import type { StopHold } from './failover/stop-hold.ts';
 import { WitnessWatch } from './failover/witness-watch.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
 import type { GroupLink, GroupOptions } from './group-link.ts';
@@ -51,7 +52,7 @@ export interface LocalOptions {
 
 export interface MemberParts extends Pick<GroupOptions, 'supportFrom' | 'supportFor' | 'mayVote'> {
   readonly link: GroupLink;
-  readonly isStopping: () => boolean;
+  readonly stopHold: Pick<StopHold, 'isStopping' | 'hasUnlogged' | 'commonStopIn'>;
   readonly view: () => GroupPicture;
   readonly connect: (node: NodeId) => Duplex;
   /** Leads on when that node's `StandbyAdmission` allows it. */
@@ -79,7 +80,7 @@ export class LocalMember {
   readonly #view: () => GroupPicture;
   readonly #guestReports: MemberParts['guestReports'];
   readonly #remark: () => string;
-  readonly #isStopping: () => boolean;
+  readonly #stopHold: MemberParts['stopHold'];
   readonly #server: LocalServer;
   readonly #runner: StepRunner;
   readonly #socket: StandbySocket;
@@ -126,6 +127,7 @@ export class LocalMember {
       record: () => link.followed,
       isRecordCurrent: () => cluster.hasCurrentCatalog,
       catchUp: () => cluster.catalog.catchUp(GROUP_SECTION),
+      commonStopIn: () => parts.stopHold.commonStopIn,
       history: () => cluster.folderHistory,
       isServed: ({ phase, primary }) => phase === 'serving' && link.reports.get(primary)?.role === 'primary',
       supports: (node) => support.carriesLeaseOf(node),
@@ -161,7 +163,7 @@ export class LocalMember {
   }
 
   private constructor(
-    { link, view, guestReports, remark, isStopping }: MemberParts,
+    { link, view, guestReports, remark, stopHold }: MemberParts,
     { server, folder }: LocalOptions,
     runner: StepRunner,
     socket: StandbySocket,
@@ -173,7 +175,7 @@ export class LocalMember {
     this.#view = view;
     this.#guestReports = guestReports;
     this.#remark = remark;
-    this.#isStopping = isStopping;
+    this.#stopHold = stopHold;
     this.#server = server;
     this.#runner = runner;
     this.#socket = socket;
@@ -208,7 +210,10 @@ export class LocalMember {
 
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
-    await this.#runner.stop();
+    const stopped = this.#runner.stop();
+    // Standbys that stop too wait to hear that this server is no primary any more.
+    if (this.#stopHold.hasUnlogged) this.#tellOthers(this.report());
+    await stopped;
     this.#unwatch();
     await this.#socket.stop();
   }
@@ -263,7 +268,8 @@ export class LocalMember {
     return {
       ...report,
       ...(remark !== '' && { note: `${report.note}; ${remark}` }),
-      ...(this.#isStopping() && { isStopping: true }),
+      ...(this.#stopHold.isStopping && { isStopping: true }),
+      ...(this.#stopHold.hasUnlogged && { hasUnlogged: true }),
       ...(isFull && { isFull }),
       ...(this.#diskGuard.isReadOnly && this.#link.standby !== undefined && { isReadOnly: true }),
       ...(isStalled && { isStalled }),
@@ -282,12 +288,16 @@ export class LocalMember {
     this.#diskGuard.look(this.#view().isFull || refusesWrites(this.#link.standby));
     // A promotion waits for the worker that copies slots, which may be waiting here.
     if (this.#link.record?.primary === this.#link.self) this.#socket.dropWaiting();
+    this.#tellOthers(report);
+    this.#runner.notePrimaryLost(this.#epochOfLostPrimary());
+  }
+
+  #tellOthers(report: MemberReport): void {
     for (const { id, alive, connected } of this.#link.cluster.view().nodes) {
       if (id === this.#link.self || !alive) continue;
       if (connected) this.#link.calls.ask(id, { type: 'report', report }, () => undefined);
       else this.#prepareToReplace(id);
     }
-    this.#runner.notePrimaryLost(this.#epochOfLostPrimary());
   }
 
   async #lookForRetryLoop({ replayed }: MemberReport): Promise<void> {

@@ -30,6 +30,8 @@ export interface MemberView {
   readonly preparesFor: number;
   /** It has followed the record's primary, and has no connection to that node any more. */
   readonly hasLostPrimary: boolean;
+  /** The election follows a stop of the whole group, whose primary had unlogged tables. */
+  readonly followsCommonStop?: boolean;
 }
 
 export interface ServerView {
@@ -45,6 +47,8 @@ export interface ServerView {
    * null.
    */
   readonly lastRecord: bigint | null;
+  /** It was shut down cleanly as a primary, and no process has run since. */
+  readonly isDormant?: boolean;
   /** The epoch in which this process of it was made primary; 0 for none. */
   readonly primaryEpoch: number;
   readonly timeline: number;

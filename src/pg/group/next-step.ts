@@ -19,6 +19,7 @@
  *  9. A server whose node has restarted leaves elections to the witnesses while they can hold them, until it has caught up with a primary:
  *     its folder may be a snapshot of its last moments, which no peer can tell from a current one.
  * 10. A server that is no member deletes its data once three voters serve without it, and the catalog has confirmed that.
+ * 11. After a stop of the whole group, the others leave the first answer to a primary that had unlogged tables, so that it wins again.
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
@@ -99,6 +100,8 @@ const STUCK_MS = 2_000;
 const ARRIVAL_MS = 100;
 /** Rule 9: voters that live and have not answered by then are taken for dead. */
 const ABSTAIN_MS = 10_000;
+/** Rule 11: machines that are switched on together may need so much longer than each other. */
+const COMMON_START_MS = 60_000;
 /** How often a standby may fail to start, or a rewind, before the server is cloned. */
 const FAILURES_MAX = 2;
 /** One restart fetches the segment again, which is enough where only the standby's copy of it is damaged. */
@@ -398,17 +401,29 @@ function inElection(view: MemberView): Step {
   if (!record.released && (supportsFormerPrimary || !mayVote)) return { do: 'demand', of: record.deposed };
   if (record.pledges.some(({ node }) => node === self)) return nothing('waiting for the answers of the others');
   if (abstains(view)) return nothing('the other voters elect a primary');
+  if (awaitsFormerPrimary(view))
+    return nothing('waiting up to a minute for the last primary, which has unlogged tables');
   const lsn = isEmpty ? 0n : server.replayed;
   const epochOfData = isEmpty ? 0 : dataEpoch(state, lsn);
-  const pledge = { node: self, dataEpoch: epochOfData, lsn: String(lsn), ...(state.isClone && { needsAll: true }) };
+  const remarks = {
+    ...(state.isClone && { needsAll: true }),
+    ...(view.followsCommonStop && server.isDormant && { hasUnlogged: true }),
+  };
+  const pledge = { node: self, dataEpoch: epochOfData, lsn: String(lsn), ...remarks };
   return { do: 'tell', request: { type: 'pledge', epoch, ...pledge } };
 }
 
 const UNHURRIED = 'the others can do without it until the group serves';
 
 /** The start of the primary that was would only take disk and processor from the others, who may be on this machine. */
-function isUnhurried({ self, record, othersSuffice, phaseFor_ms }: MemberView): boolean {
-  return record.deposed === self && othersSuffice && phaseFor_ms <= STUCK_MS;
+function isUnhurried({ self, record, othersSuffice, followsCommonStop, phaseFor_ms }: MemberView): boolean {
+  return record.deposed === self && othersSuffice && !followsCommonStop && phaseFor_ms <= STUCK_MS;
+}
+
+/** Rule 11. */
+function awaitsFormerPrimary({ self, record, followsCommonStop, phaseFor_ms }: MemberView): boolean {
+  const isAwaited = record.deposed !== self && record.pledges.every(({ node }) => node !== record.deposed);
+  return followsCommonStop === true && isAwaited && phaseFor_ms <= COMMON_START_MS;
 }
 
 /** Rule 9. A clone's election needs all answers. */

@@ -22,6 +22,7 @@ import { ConnectionStream } from '../relay/connection-stream.ts';
 import { ServerAccess } from '../relay/server-access.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { LOOK_MS } from './activity.ts';
+import { askServer } from './ask-server.ts';
 import { ANY_EPOCH, StopHold } from './failover/stop-hold.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
 import { type DirectorOptions, GroupDirector } from './group-director.ts';
@@ -33,6 +34,7 @@ import { answerOf, LocalMember, type LocalOptions, type MemberParts } from './lo
 import { readPrimarySlots } from './slots/primary-slots.ts';
 import { type SlotPicture, slotsOf } from './slots/slot-rules.ts';
 import { askShippedPosition } from './standbys/shipped-position.ts';
+import { databasesWithUnlogged } from './unlogged.ts';
 
 export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
   /** The group that its servers follow while a move makes this one. */
@@ -53,6 +55,10 @@ const TICK_MS = 25;
 const STEADY_FOR_MS = 3 * LOOK_MS;
 const REPLACE_RETRY_MS = 1_000;
 const QUIESCE_MS = 5_000;
+/** Nodes that are told to stop within this time stop together. The primary serves meanwhile. */
+const TOGETHER_MS = 2_000;
+/** A primary drains its doors, and waits for running transactions, before it shuts its server down. */
+const PRIMARY_STOP_MS = 20_000;
 /** For standbys: leads on when `StandbyAdmission` allows it. */
 const STANDBY_TUNNEL = 'postgres-standby';
 /** The same for the servers of the group that a move is making. */
@@ -164,7 +170,7 @@ export class PostgresGroup {
       const parts = {
         ...this.#options,
         link: this.#link,
-        isStopping: () => this.#stopHold.isStopping,
+        stopHold: this.#stopHold,
         view: () => this.view(),
         connect: (node: NodeId) => (node < 0 ? source().connect(-node) : this.connect(node)),
         connectAsStandby: (node: NodeId) =>
@@ -178,11 +184,36 @@ export class PostgresGroup {
     }
   }
 
-  /** Tells the others that this node is stopping, and hands the primary over. */
-  drain(timeout_ms: number): Promise<void> {
-    this.#stopHold.isStopping = true;
+  /** Tells the others that this node is stopping, and hands the primary over, unless that only empties its unlogged tables. */
+  async drain(timeout_ms: number): Promise<void> {
+    const hold = this.#stopHold;
+    const { record, self, clock } = this.#link;
+    hold.isStopping = true;
+    hold.hasUnlogged =
+      this.#member instanceof LocalMember &&
+      record?.primary === self &&
+      record.phase === 'serving' &&
+      record.voters.length > 1;
     this.#member?.sendReports();
-    return this.operations.handOver(timeout_ms);
+    if (hold.hasUnlogged) {
+      void databasesWithUnlogged(askServer(this, self, clock)).then(
+        ({ length }) => {
+          hold.hasUnlogged = length > 0;
+        },
+        () => undefined,
+      );
+      await this.#waitWhile(() => hold.hasUnlogged && hold.commonStopIn === 0, TOGETHER_MS);
+      if (hold.commonStopIn !== 0) return;
+      hold.hasUnlogged = false;
+    }
+    await this.operations.handOver(timeout_ms);
+  }
+
+  async #waitWhile(goesOn: () => boolean, patience_ms: number): Promise<void> {
+    const { clock } = this.#link;
+    const end_ms = clock.monotonic_ms() + patience_ms;
+    while (goesOn() && clock.monotonic_ms() < end_ms)
+      await new Promise<void>((resolve) => clock.after(TICK_MS, resolve));
   }
 
   /** After `drain`: waits for the transactions of other nodes' clients, if they cannot commit once this server is gone. */
@@ -192,6 +223,7 @@ export class PostgresGroup {
   }
 
   async stop(): Promise<void> {
+    await this.#waitWhile(() => this.#stopHold.isAwaitingPrimary, PRIMARY_STOP_MS);
     for (const unwatch of this.#unwatch) unwatch();
     for (const timer of this.#timers.splice(0)) timer.cancel();
     this.#access.update([]);

@@ -26,6 +26,8 @@ export interface StepRunnerOptions {
   readonly isRecordCurrent: () => boolean;
   /** Resolves with true once `record` has every change that was made before the call. */
   readonly catchUp: () => Promise<boolean>;
+  /** As `StopHold.commonStopIn`. */
+  readonly commonStopIn?: () => number;
   readonly history: () => FolderHistory;
   /** The primary of the record has said that it is one. */
   readonly isServed: (record: GroupRecord) => boolean;

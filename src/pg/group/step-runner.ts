@@ -191,14 +191,21 @@ export class StepRunner {
     for (const timer of this.#timers) timer.cancel();
     this.#unwatch();
     const { server } = this.#options;
-    // A standby that is stopped cleanly starts again without recovery, and the only server keeps its unlogged tables. Any
-    // other primary has handed over by now, or it is in a hurry.
-    const isOnly = server.state === 'primary' && isOnlyVoter(this.#options.record(), this.#options.self());
-    await server.stop(isOnly ? 'clean' : server.state === 'standby' ? 'fast' : 'immediate').catch((error: unknown) => {
-      this.#log.warn({ error }, 'PostgreSQL was not stopped cleanly');
-      return server.fence();
-    });
+    // A standby that is stopped cleanly starts again without recovery. The only server, and a primary whose whole group stops, keep
+    // their unlogged tables. Any other primary has handed over by now, or it is in a hurry.
+    const stoppedIn = this.#options.commonStopIn?.() ?? 0;
+    const isLast = stoppedIn !== 0 || isOnlyVoter(this.#options.record(), this.#options.self());
+    await server
+      .stop(server.state === 'primary' && isLast ? 'clean' : server.state === 'standby' ? 'fast' : 'immediate')
+      .catch((error: unknown) => {
+        this.#log.warn({ error }, 'PostgreSQL was not stopped cleanly');
+        return server.fence();
+      });
     if (this.#isRunning) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+    if (stoppedIn !== 0)
+      await this.#file
+        .write({ ...this.#file.state, stoppedIn })
+        .catch((error: unknown) => this.#log.warn({ error }, 'the next start may not wait for the unlogged tables'));
     await this.#file.close();
   }
 
@@ -249,6 +256,7 @@ export class StepRunner {
       holdsNextLease: holdsLease(afterChange(record)),
       preparesFor: this.#preparesFor,
       hasLostPrimary: this.#standby.hasLostPrimary(record),
+      followsCommonStop: this.#followsCommonStop(record),
     };
     this.#isWitness = isWitness(view);
     const step = nextStep(view);
@@ -261,6 +269,12 @@ export class StepRunner {
     await this.#carryOut(step, record);
     // What others are asked for takes its time.
     return step.do !== 'tell' && step.do !== 'demand';
+  }
+
+  /** Also while the stop goes on: the primary's node may be gone before this one. */
+  #followsCommonStop({ epoch, phase }: GroupRecord): boolean {
+    const stoppedIn = this.#options.commonStopIn?.() || this.#file.state.stoppedIn;
+    return phase === 'recruiting' && stoppedIn === epoch - 1;
   }
 
   #phaseFor({ epoch, phase }: GroupRecord): number {
@@ -346,7 +360,11 @@ export class StepRunner {
       case 'synchronous':
         return this.#settings.setRule(step.names, step.k);
       case 'start':
-        return this.#standby.start(step.as, record);
+        return this.#standby.start(
+          step.as,
+          record,
+          this.#followsCommonStop(record) && record.deposed === this.#options.self(),
+        );
       case 'follow':
         return this.#standby.follow(step.as, record);
       case 'cut':

@@ -46,10 +46,12 @@ export function asSuccessor(
   };
 }
 
-/** The log position comes first, since only the longest log is sure to have every commit. Then comes the one that was asked for. */
+/** The log position comes first, since only the longest log is sure to have every commit. Then come unlogged tables, and the one that was asked for. */
 export function electionWinner(record: GroupRecord, facts: ServerFacts): Pledge | undefined {
   const { pledges, target, deposed, epoch } = record;
   const longest = pledges.filter((pledge) => !pledges.some((other) => isAhead(other, pledge)));
+  const keeper = longest.find(({ hasUnlogged }) => hasUnlogged);
+  if (keeper !== undefined) return keeper;
   const names = record.slots?.names ?? [];
   const slots = names.map((name) => ({ name, isActive: false }));
   // A primary keeps its own slots until it follows another. Nothing else speaks for one that has just failed.

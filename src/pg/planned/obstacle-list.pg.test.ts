@@ -38,6 +38,9 @@ describe.skipIf(needsPostgres !== '')(`planned operations${needsPostgres}`, PATI
     await expect
       .poll(() => verdicts({ operation: 'upgrade' }))
       .toEqual(['warn unlogged', 'warn slot', 'refuse prepared']);
+    await ask('INSERT INTO public.scratch DEFAULT VALUES', 'shop');
+    expect(await verdicts({ operation: 'switchover' })).toEqual(['refuse unlogged', 'warn unlogged']);
+    expect(await verdicts({ operation: 'upgrade' })).toContain('refuse unlogged');
 
     await ask("CREATE SUBSCRIPTION feed CONNECTION '' PUBLICATION p WITH (connect = false)", 'shop');
     const obstacles = await findObstacles(blog, ask);

@@ -9,10 +9,11 @@ import type { RegionOperation } from '../../cluster/standby/survey.ts';
 import { LEAVING } from '../../postgres-rules/names.ts';
 import { changesRoles } from '../../postgres-rules/role-changes.ts';
 import type { Ask } from '../group/ask-server.ts';
+import { filledUnloggedTables, WITH_UNLOGGED } from '../group/unlogged.ts';
 import { transactionsOlderThan } from './old-transactions.ts';
 
 export type Plan =
-  | { readonly operation: 'switchover' | 'upgrade' | RegionOperation }
+  | { readonly operation: 'switchover' | 'upgrade' | 'removal' | RegionOperation }
   /** `isOpen`: false while clients wait. Only the shared catalogs are read then, in one query. */
   | { readonly operation: 'move'; readonly oid: string; readonly database: string; readonly isOpen: boolean };
 
@@ -30,12 +31,6 @@ interface Check {
 const LOGICAL_SLOTS = 'SELECT slot_name FROM pg_replication_slots JOIN affected ON oid = datoid';
 const PREPARED = 'SELECT gid FROM pg_prepared_xacts JOIN affected ON datname = database';
 const END_PREPARED = 'End them with COMMIT PREPARED or ROLLBACK PREPARED.';
-/** A closed database cannot be asked, but each unlogged relation has an init fork. */
-const WITH_UNLOGGED = `SELECT datname FROM affected d WHERE EXISTS (SELECT FROM (
-    SELECT 'base' UNION ALL
-    SELECT format('pg_tblspc/%s/%s', oid, pg_ls_dir('pg_tblspc/' || oid, true, false)) FROM pg_tablespace
-  ) folders (folder), pg_ls_dir(folder || '/' || d.oid, true, false) file
-  WHERE folder ~ '^base|/PG_' AND right(file, 5) = '_init')`;
 /** The setting may be there without the library. */
 const CRON_DATABASE = `current_setting('cron.database_name', true)
   AND current_setting('shared_preload_libraries') ~ 'pg_cron'`;
@@ -47,6 +42,12 @@ const CHECKS: readonly Check[] = [
     find: transactionsOlderThan(5_000),
     problem: (names) => `long transactions are ended unless they finish within five seconds: ${names}`,
     cure: 'Let them finish.',
+  },
+  {
+    verdicts: { switchover: 'refuse', upgrade: 'refuse', removal: 'refuse' },
+    find: filledUnloggedTables,
+    problem: (names) => `a change of the primary empties unlogged tables that have contents: ${names}`,
+    cure: 'Keep them with ALTER TABLE ... SET LOGGED, or empty them with TRUNCATE.',
   },
   {
     verdicts: {
@@ -159,14 +160,13 @@ export async function findObstacles(plan: Plan, ask: Ask): Promise<Obstacle[]> {
   const move = plan.operation === 'move' ? plan : null;
   const affected = `SELECT oid, datname FROM pg_database WHERE ${move === null ? 'true' : `oid = ${move.oid}`}`;
   // The planner takes each folder to have a thousand files, and would compile the query.
-  const rows = await ask(
-    `SET LOCAL jit = off; WITH affected AS (${affected}) ${queries.join(' UNION ALL ')} ORDER BY 2`,
-  );
+  const sql = `SET LOCAL jit = off; WITH affected AS (${affected}) ${queries.join(' UNION ALL ')} ORDER BY 2`;
+  const rows = queries.length === 0 ? [] : await ask(sql);
   const obstacles: Obstacle[] = [];
   for (const [at, { verdicts, find, problem, cure }] of checks.entries()) {
     const names =
-      typeof find !== 'string' && move?.isOpen
-        ? await find(ask, move.database)
+      typeof find !== 'string' && move?.isOpen !== false
+        ? await find(ask, move?.database ?? '')
         : rows.filter(([check]) => Number(check) === at).map(([, name]) => name ?? '');
     if (names.length === 0) continue;
     const verdict = verdicts[plan.operation];

@@ -48,6 +48,12 @@ export class PlannedOperations {
     });
   }
 
+  /** Before the node of the primary is removed, which hands over by itself. One that does not answer may be dead. */
+  async checkRemoval(options: PlannedOptions): Promise<void> {
+    const ask = askServer(this.#group, this.#group.record?.primary ?? 0, this.#clock);
+    passObstacles(await findObstacles({ operation: 'removal' }, ask).catch(() => []), options);
+  }
+
   async #switchoverObstacles(more: ObstaclesOf = () => []): Promise<ObstaclesOf> {
     const epoch = this.#group.record?.epoch;
     const { general, byNode } = await this.#find('switchover');

@@ -130,7 +130,7 @@ export interface LocalServer {
   /**
    * As `startStandby(null)`, for a primary that was shut down cleanly and is likely to be primary again. Any recovery
    * would empty its unlogged tables, so nothing runs until it follows or is promoted, and a promotion keeps its timeline.
-   * Resolves with a place within its last record; null when it has ended otherwise, and nothing was done.
+   * Resolves with the end of its log; null when it has ended otherwise, and nothing was done.
    */
   startDormant(): Promise<bigint | null>;
   /** Starts as primary: only a new database or the one primary of a planned restart. */
@@ -156,8 +156,8 @@ export interface LocalServer {
   makesProgress(): Promise<boolean>;
   /** Throws NOT_READY before the server takes connections. */
   position(): Promise<Position>;
-  /** Resolves when it takes writes, with the new timeline. */
-  promote(): Promise<Position>;
+  /** Resolves when it takes writes, with the new timeline. `disablesSubscriptions`: before any has run, at the price of a restart. */
+  promote(options?: { readonly disablesSubscriptions: boolean }): Promise<Position>;
   /** The version of the programs that it runs with. */
   readonly majorVersion: number;
   /** Why it cannot be upgraded to that major version; '' when it can. */

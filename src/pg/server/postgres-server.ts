@@ -24,6 +24,7 @@ import type {
 } from './local-server.ts';
 import { untilSome } from './operations.ts';
 import { endProcesses } from './processes.ts';
+import { endOfRecord } from './record-end.ts';
 import { primaryPosition, promotionIsComplete, replicasOf, retriesRecord, standbyPosition } from './replay.ts';
 import { ServerData } from './server-data.ts';
 import { asNotReady, notReady } from './server-errors.ts';
@@ -32,6 +33,7 @@ import { LogForwarder, type LogSink } from './server-log/forwarder.ts';
 import { ServerSettings } from './server-settings.ts';
 import { DROP_SLOTS, keepMemberSlots, logicalSlots, WAL_LEVEL } from './slots.ts';
 import { isCutSoon, REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
+import { ANY_ENABLED, disableSubscriptions, WHY_DISABLED } from './subscriptions.ts';
 import type { SystemUser } from './system-user.ts';
 
 /** How often a server that is being shut down is looked at. */
@@ -225,10 +227,10 @@ export class PostgresServer implements LocalServer {
   startDormant(): Promise<bigint | null> {
     return this.#life.operations.run(async (signal) => {
       const shutdown = await readShutdown(this.#life.folders.data);
-      if (shutdown === null) return null;
+      const lsn = shutdown && (await endOfRecord(this.#life.dataFile('pg_wal'), shutdown));
+      if (shutdown === null || lsn === null) return null;
       await this.#prepareStandby(null);
       signal.throwIfAborted();
-      const lsn = shutdown.lsn + 1n;
       this.#life.becomeMute({ ...shutdown, lsn });
       return lsn;
     });
@@ -316,27 +318,49 @@ export class PostgresServer implements LocalServer {
     return state === 'standby' || (state === 'starting' && configuration.conninfo !== '');
   }
 
-  promote(): Promise<Position> {
+  promote({ disablesSubscriptions } = { disablesSubscriptions: false }): Promise<Position> {
     return this.#life.operations.run(async (signal) => {
-      const isDormant = this.#life.mute !== null && (await readShutdown(this.#life.folders.data)) !== null;
-      if (isDormant) {
-        await this.#startPrimary(signal);
-        return this.position();
+      const life = this.#life;
+      if (!disablesSubscriptions || !(await this.#mayHaveSubscriptions())) return this.#promote(signal);
+      life.holdsSubscriptions = true;
+      try {
+        await this.#promote(signal);
+        const statements = await disableSubscriptions((sql) => this.query(sql));
+        if (statements.length > 0) life.logger.warn({ statements }, WHY_DISABLED);
+        await life.shutDown();
+      } finally {
+        life.holdsSubscriptions = false;
       }
-      await this.#prepareForPromotion(signal);
-      const { postmaster, sessions } = this.#life.running ?? this.#life.mustRunAs('standby');
-      await writeFile(this.#life.dataFile('promote'), '');
-      // Needed as soon as it writes, and a new session costs a process.
-      sessions.work('').catch(() => undefined);
-      // pg_promote() would look every 100 ms whether it is done.
-      postmaster.signal('SIGUSR1');
-      await promotionIsComplete(sessions, signal);
-      this.#life.configuration.order.promoted();
-      sessions.endReplication();
-      this.#life.become('primary');
-      this.#settings.dropStandbyTimers();
-      return primaryPosition(sessions);
+      await this.#startPrimary(signal);
+      return this.position();
     });
+  }
+
+  /** A standby that takes no connections cannot say. */
+  async #mayHaveSubscriptions(): Promise<boolean> {
+    const rows = await this.#life.running?.sessions.look(ANY_ENABLED).catch(() => undefined);
+    return rows?.length !== 0;
+  }
+
+  async #promote(signal: AbortSignal): Promise<Position> {
+    const isDormant = this.#life.mute !== null && (await readShutdown(this.#life.folders.data)) !== null;
+    if (isDormant) {
+      await this.#startPrimary(signal);
+      return this.position();
+    }
+    await this.#prepareForPromotion(signal);
+    const { postmaster, sessions } = this.#life.running ?? this.#life.mustRunAs('standby');
+    await writeFile(this.#life.dataFile('promote'), '');
+    // Needed as soon as it writes, and a new session costs a process.
+    sessions.work('').catch(() => undefined);
+    // pg_promote() would look every 100 ms whether it is done.
+    postmaster.signal('SIGUSR1');
+    await promotionIsComplete(sessions, signal);
+    this.#life.configuration.order.promoted();
+    sessions.endReplication();
+    this.#life.become('primary');
+    this.#settings.dropStandbyTimers();
+    return primaryPosition(sessions);
   }
 
   query(sql: string, database?: string): Promise<readonly Row[]> {
@@ -437,9 +461,10 @@ export class PostgresServer implements LocalServer {
     const wanted = await configuration.wanted();
     const lowered = this.#life.state === 'standby' ? configuration.order.tryToLower(wanted) : '';
     const lowers = lowered !== '';
-    if (!lowers && this.#life.mute === null) return;
-    if (lowers) {
-      logger.info({ lowered }, 'PostgreSQL restarts with lower settings before its promotion');
+    const restarts = lowers || this.#life.holdsSubscriptions;
+    if (!restarts && this.#life.mute === null) return;
+    if (lowers) logger.info({ lowered }, 'PostgreSQL restarts with lower settings before its promotion');
+    if (restarts) {
       if (this.#life.running !== null) await this.#life.shutDown();
       await configuration.setFollow(null);
     }

@@ -33,6 +33,7 @@ import { LINE_PREFIX } from './server-log/entries.ts';
 import type { LogForwarder } from './server-log/forwarder.ts';
 import { Sessions } from './sessions.ts';
 import { REPLAYED_MS, untilUsable, untilWaiting } from './start-watch.ts';
+import { NO_WORKERS } from './subscriptions.ts';
 import type { SystemUser } from './system-user.ts';
 
 const SHUTDOWN_PATIENCE_MS = 60_000;
@@ -70,6 +71,8 @@ export class ServerLife {
   readonly configuration: Configuration;
   /** Whatever changes the server runs in here, and is interrupted when the server ends. */
   readonly operations = new Operations();
+  /** A server that is launched meanwhile runs no subscription. */
+  holdsSubscriptions = false;
   readonly #listeners = new Set<() => void>();
   readonly #forwarder: LogForwarder | null;
   #state: ServerState;
@@ -235,6 +238,7 @@ export class ServerLife {
     await this.#guard();
     const list = this.configuration.arguments();
     if (as === 'successor') list.push('-c', 'hot_standby=off');
+    if (this.holdsSubscriptions) list.push('-c', NO_WORKERS);
     const forwarder = this.#forwarder;
     if (forwarder !== null) list.push('-c', `log_line_prefix=${LINE_PREFIX}`);
     const postmaster = await Postmaster.start(this.#binaries, this.folders, this.user, list, signal, forwarder?.rotate);

@@ -11,7 +11,7 @@ import { upgradeDue } from '../upgrade.ts';
 /** An election does not wait longer for a standby's list of slots: its last report counts then. */
 const PLEDGE_SLOTS_MS = 50;
 
-type Options = Pick<StepRunnerOptions, 'clock' | 'server' | 'standbys' | 'holdsLease' | 'quiesce' | 'tell'>;
+type Options = Pick<StepRunnerOptions, 'clock' | 'server' | 'history' | 'standbys' | 'holdsLease' | 'quiesce' | 'tell'>;
 type PrimaryView = Pick<
   ServerView,
   'lastRecord' | 'primaryEpoch' | 'timeline' | 'fork' | 'systemIdentifier' | 'flushedBy' | 'barrierFlushedBy'
@@ -106,7 +106,8 @@ export class PrimarySteps {
     return this.#becomePrimary(epoch, async () => {
       const isSameData = upgradeDue(record) === 0 && !isRestoreDue(record);
       const resumesAt = isSameData ? dormantAt : null;
-      this.#timeline = (await server.promote()).timeline;
+      const isCopy = this.#file.state.isClone === true && this.#options.history().isCloned === true;
+      this.#timeline = (await server.promote({ disablesSubscriptions: isCopy })).timeline;
       if (upgradeDue(record) !== 0) {
         this.#upgradeProblem = await server.upgrade(upgradeDue(record));
         this.#timeline = (await server.position()).timeline;

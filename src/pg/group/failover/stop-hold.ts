@@ -2,6 +2,9 @@
  * Keeps an orderly stop from cutting off commits. A node reports that it is stopping as soon as it begins to drain, well before it ends
  * its server. If the group cannot commit without those who have said so, it then has every gateway hold new transactions, as for a
  * switchover, and waits for the running ones. This needs no change of the record, since the metadata group may be stopping too.
+ *
+ * It also keeps unlogged tables over a stop of the whole group. Their primary then hands over to nobody and is shut down cleanly. The
+ * standbys stay until that has begun, since a primary without its lease is fenced, and at the next start they wait for it (next-step.ts).
  */
 import type { NodeId } from '../../../cluster/view.ts';
 import type { GroupLink } from '../group-link.ts';
@@ -17,6 +20,9 @@ type Link = Pick<GroupLink, 'clock' | 'self' | 'record' | 'reports' | 'isPresent
 export class StopHold {
   /** This node is. */
   isStopping = false;
+  /** This node's server is the primary, and is not known to be without unlogged relations. */
+  hasUnlogged = false;
+  #commonStopIn = 0;
   readonly #link: Link;
   #until_ms: number | null = null;
 
@@ -28,6 +34,23 @@ export class StopHold {
   get isNeeded(): boolean {
     const { record, self } = this.#link;
     return this.isStopping && hasNode(record?.voters ?? [], self) && !this.#staysWritable();
+  }
+
+  /** The epoch in which this node stops with so many others that none could serve, and whose primary has unlogged tables. Else 0. */
+  get commonStopIn(): number {
+    const { record, self, reports } = this.#link;
+    if (!this.isStopping || record?.phase !== 'serving' || !hasNode(record.voters, self)) return this.#commonStopIn;
+    const hasUnlogged = record.primary === self ? this.hasUnlogged : reports.get(record.primary)?.hasUnlogged;
+    const staying = record.voters.filter(({ node }) => this.#stays(node));
+    this.#commonStopIn = hasUnlogged && staying.length <= record.k ? record.epoch : 0;
+    return this.#commonStopIn;
+  }
+
+  /** Whether this node's support keeps such a primary from being fenced before its clean shutdown. */
+  get isAwaitingPrimary(): boolean {
+    const { record, self, reports } = this.#link;
+    if (record === null || record.primary === self || this.commonStopIn !== record.epoch) return false;
+    return this.#link.isPresent(record.primary) && reports.get(record.primary)?.role === 'primary';
   }
 
   begin(): void {

@@ -8,7 +8,7 @@ import type { StepRunnerOptions } from '../step-runner-options.ts';
 import { RefusedStarts } from './refused-starts.ts';
 
 type Options = Pick<StepRunnerOptions, 'server' | 'self' | 'socketFolder' | 'hasFollowed' | 'logger' | 'clock'>;
-type StandbyView = Pick<ServerView, 'follows' | 'failures' | 'isPartial' | 'isRefused' | 'retryLoops'>;
+type StandbyView = Pick<ServerView, 'follows' | 'failures' | 'isPartial' | 'isRefused' | 'retryLoops' | 'isDormant'>;
 
 const NO_LOOPS = { epoch: 0, count: 0 };
 
@@ -51,6 +51,7 @@ export class StandbySteps {
     return {
       follows: this.#follows,
       failures: this.#failures,
+      isDormant: this.#dormantAt !== null,
       isPartial: this.#isPartial,
       isRefused: this.#isRefused && this.#follows !== '',
       retryLoops: this.#retryLoops.epoch === epoch ? this.#retryLoops.count : 0,
@@ -109,10 +110,10 @@ export class StandbySteps {
     return true;
   }
 
-  /** `as`: the name under which it follows; empty for nobody. */
-  async start(as: string, record: GroupRecord): Promise<void> {
+  /** `as`: the name under which it follows; empty for nobody. `isAwaited`: the others wait for it, as their last primary. */
+  async start(as: string, record: GroupRecord, isAwaited = false): Promise<void> {
     const { server, self } = this.#options;
-    const mayBeDormant = !this.#hasStarted && as === '' && isOnlyVoter(record, self());
+    const mayBeDormant = !this.#hasStarted && as === '' && (isAwaited || isOnlyVoter(record, self()));
     this.#hasStarted = true;
     this.#settings.noteStandbyStart();
     try {
