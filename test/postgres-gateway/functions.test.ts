@@ -224,6 +224,12 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
   test.for([
     ['a function that nobody calls', body(LEAVES), 'SELECT 1'],
     ['a trigger', trigger(LEAVES), 'SELECT count(*) FROM t'],
+    ['dynamic SQL that nobody calls', body('EXECUTE given', 'given text'), 'SELECT 1 AS f'],
+    [
+      'a trigger that composes the name of a table',
+      `CREATE TABLE t_0 (n int); ${trigger("EXECUTE 'INSERT INTO t_' || TG_NARGS || ' SELECT 1'")}`,
+      'INSERT INTO t VALUES (1) RETURNING n',
+    ],
     [
       'PostGIS',
       'CREATE EXTENSION IF NOT EXISTS postgis; CREATE TABLE t (g geometry)',
@@ -286,6 +292,81 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     await settled();
     failOver();
     expect([await other.value(TENANT), await one.value(TENANT)]).toEqual(['', tenant]);
+  });
+
+  const RUN = body('EXECUTE given', 'given text');
+  const ORDERS = (text: string) => `CREATE TABLE orders AS SELECT $$${text}$$ AS text`;
+  const SET_UNKNOWN = "set_config('app.' || 'unknown', 'b', false)";
+  test.each([
+    ['a function that executes its argument', RUN, "SELECT f('SET app.unknown = b')"],
+    [
+      'a function that evaluates its argument',
+      body("EXECUTE 'SELECT ' || e", 'e text'),
+      `SELECT f($$${SET_UNKNOWN}$$)`,
+    ],
+    ['text from a table', `${ORDERS('SET app.unknown = b')}; ${body('EXECUTE (TABLE orders)')}`, 'SELECT f()'],
+    ['a block', ORDERS('SET app.unknown = b'), "DO 'BEGIN EXECUTE (TABLE orders); END'"],
+    ['query_to_xml', ORDERS(`SELECT ${SET_UNKNOWN}`), "SELECT query_to_xml(text, true, true, '') FROM orders"],
+    ['a trigger', `${ORDERS('SET app.unknown = b')}; ${trigger('EXECUTE (TABLE orders)')}`, 'INSERT INTO t VALUES (1)'],
+    [
+      'a function behind another',
+      `${body("PERFORM set_config('app.' || name, 'b', false)", 'name text')};
+        CREATE FUNCTION g() RETURNS void LANGUAGE sql AS $$SELECT f('unknown')$$`,
+      'SELECT g()',
+    ],
+    ['a function that is as new as its call', 'SELECT 1', `${RUN}; SELECT f('SET app.unknown = b')`],
+    ['a view behind another', `CREATE VIEW v AS SELECT ${SET_UNKNOWN}; CREATE VIEW w AS TABLE v`, 'TABLE w'],
+    ["a view's function", `${RUN}; CREATE VIEW v AS SELECT f('SET app.unknown = b')::text`, 'TABLE v'],
+    [
+      'a condition that is passed to a function',
+      body("EXECUTE 'SELECT FROM pg_am WHERE ' || condition", 'condition text'),
+      `SELECT f($$${SET_UNKNOWN} = 'b'$$)`,
+    ],
+  ])('a setting whose name %s hides keeps its client on the backend', async (_what, definitions, call) => {
+    const [, other] = await begin('SELECT 1', 1);
+    primary.sql(definitions, `d${databases}`);
+    door.functionsChanged(`d${databases}`);
+    const one = await RawClient.open(door.port, { database: `d${databases}` });
+    await surveyed(other);
+    await one.ask(ask(call));
+    expect(await answers([one, other], "SELECT coalesce(current_setting('app.unknown', true), '')")).toEqual(['b', '']);
+    expect(pinned()).toBe(1);
+  });
+
+  const SET_BOTH = "set_config('app.tenant', 'b', false) || set_config('search_path', 'b', false)";
+  const UNSEEN_SETTERS = [
+    ['a view', `CREATE VIEW v AS SELECT ${SET_BOTH}`, 'TABLE v'],
+    ['a default', `CREATE TABLE t (n text DEFAULT ${SET_BOTH})`, 'INSERT INTO t DEFAULT VALUES'],
+    [
+      'a condition from a table',
+      `${ORDERS(`${SET_BOTH} = 'bb'`)}; ${body("EXECUTE 'SELECT FROM pg_am WHERE ' || (TABLE orders)")};
+        CREATE POLICY own ON orders USING (text = current_setting('app.tenant'))`,
+      'SELECT f()',
+    ],
+  ];
+  test.each(UNSEEN_SETTERS)('what %s sets is read at a hand-over, and not before', async (_what, definitions, call) => {
+    const [earlier, other] = await begin(definitions, 1);
+    earlier.close();
+    const one = await RawClient.open(door.port, { database: `d${databases}` });
+    await surveyed(one);
+    const work = vi.spyOn(ServerConnection.prototype, 'work');
+    onTestFinished(() => work.mockRestore());
+    for (let count = 0; count < 3; count += 1) await one.ask(ask(call));
+    expect(work.mock.calls.filter(([sql]) => sql.includes('catalog.pg_settings'))).toEqual([]);
+    const both = `SELECT (${TENANT}) || current_setting('search_path')`;
+    expect([await other.value(both), await one.value(both)]).toEqual(['"$user", public', 'bb']);
+    expect(pinned()).toBe(0);
+  });
+
+  test.each(UNSEEN_SETTERS)('a session ends whose backend is lost with what %s has set', async (_what, sql, call) => {
+    const [one, other] = await begin(sql);
+    await one.ask(ask("SET app.tenant = 'a'"));
+    await surveyed(one);
+    await one.ask(ask(call));
+    await settled();
+    failOver();
+    await expect(one.value(TENANT)).rejects.toThrow('57P01');
+    expect(await other.value(TENANT)).toBe('');
   });
 
   test.each([

@@ -23,6 +23,8 @@ export const Mark = {
   temporarySchema: 1 << 8,
   /** Dynamic SQL may have run there, and prepared a statement that the gateway has not seen. */
   mayHavePrepared: 1 << 9,
+  /** Code that cannot be read has run there since its client's settings were read (session/backend-claim.ts). */
+  unreadSettings: 1 << 10,
 } as const;
 
 /** Commits there may not wait for a standby. */
@@ -42,6 +44,7 @@ export function marksAfter(effects: Effects, kind: PoolKind, ownsRoles: boolean)
     (effects.setsOrigin && kind === 'primary' ? Mark.origin : 0) |
     (effects.pin === 'temporary' ? Mark.temporarySchema : 0) |
     (effects.functions || effects.runsDynamicSql ? Mark.mayHavePrepared : 0) |
+    (effects.hidesSettings ? Mark.unreadSettings : 0) |
     (effects.spoils ? Mark.spoiled : 0)
   );
 }

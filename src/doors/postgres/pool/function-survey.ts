@@ -2,7 +2,7 @@
  * What a gateway knows of the functions of one database, for all its pools and for the guard of commits.
  *
  * Sessions keep it current on their own backends (pool-functions.ts). An audit is the same reading on a connection of the gateway's
- * own, and also searches views, defaults and other stored expressions. That is too slow for a session to wait for, so it runs in
+ * own, and also searches views, defaults and other stored expressions for what lowers commits. That is too slow for a session to wait for, so it runs in
  * the background (surveys.ts). Commits rely on audits only.
  */
 import {
@@ -14,6 +14,9 @@ import {
   routinesQuery,
   versionsQuery,
 } from '../sql/routines.ts';
+import { Leaves } from '../sql/session-state.ts';
+import type { AskCatalog, ReadingDone } from './catalog-reading.ts';
+import { ExpressionSurvey } from './expression-survey.ts';
 import type { PoolKind } from './kinds.ts';
 import type { Answered, QuestionContext } from './questions.ts';
 
@@ -26,10 +29,6 @@ const CHANGING_MS = 1_000;
 const KEPT_MS = 2 * READ_EVERY_MS;
 const NEVER = Number.NEGATIVE_INFINITY;
 const NO_LIST = { snapshot: '', versions: [] as readonly string[] };
-
-export type AskCatalog = (sql: string, done: Answered) => void;
-/** `error` is the ErrorResponse, if there was one. */
-type ReadingDone = (isRead: boolean, error?: Buffer) => void;
 
 export class Readings {
   /** When the latest of those that have ended began. */
@@ -49,6 +48,7 @@ export class FunctionSurvey {
   readonly #time: Pick<QuestionContext, 'clock' | 'now_ms'>;
   readonly #byVersion = new Map<string, { readonly pieces: Routine[]; keptUntil_ms: number }>();
   #findings: Record<PoolKind, Findings | null> = { primary: null, read: null };
+  #expressions = { primary: new ExpressionSurvey(), read: new ExpressionSurvey() };
   /** The primary's last list, which holds until a transaction that wrote ends there. A standby's snapshot does not show that. */
   #listed = NO_LIST;
   /** Null unless bodies are being read. */
@@ -83,7 +83,7 @@ export class FunctionSurvey {
   }
 
   findingsFor(kind: PoolKind): Findings {
-    this.#findings[kind] ??= findingsOf(this.#routines, kind === 'primary');
+    this.#findings[kind] ??= findingsOf(this.#routines, this.#expressions[kind].found, kind === 'primary');
     return this.#findings[kind];
   }
 
@@ -101,6 +101,7 @@ export class FunctionSurvey {
   /** After a restore, the same versions may stand for other functions. */
   clear(): void {
     this.#byVersion.clear();
+    this.#expressions = { primary: new ExpressionSurvey(), read: new ExpressionSurvey() };
     this.#findings = { primary: null, read: null };
     this.#audit.at_ms = NEVER;
     this.changed();
@@ -109,6 +110,21 @@ export class FunctionSurvey {
   /** `isClean`: the functions were read, and no stored expression lowers commits. */
   audited(at_ms: number, isClean: boolean): void {
     this.#audit = { at_ms, risks: isClean ? this.#routines.reduce((all, { risks }) => all | risks, 0) : Risk.any };
+  }
+
+  /** What sessions need. An audit leaves the expressions out, so that commits do not wait for them. */
+  readWithExpressions(kind: PoolKind, ask: AskCatalog, done: ReadingDone): void {
+    const { now_ms } = this.#time;
+    this.read(kind, ask, (isRead, error) => {
+      const expressions = this.#expressions[kind];
+      const needsUses = (this.findingsFor(kind).calls.byAnyFunction & Leaves.unknownNames) !== 0;
+      if (!isRead || !expressions.isDue(now_ms, this.changingUntil_ms, needsUses)) return done(isRead, error);
+      const before = expressions.found;
+      expressions.read(now_ms, needsUses, ask, (...outcome) => {
+        if (expressions.found !== before) this.#findings[kind] = null;
+        done(...outcome);
+      });
+    });
   }
 
   /** Readings may overlap: none removes a function that another has seen since it began. */

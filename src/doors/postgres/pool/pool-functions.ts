@@ -5,7 +5,8 @@
 import { fieldOf } from '../protocol/messages.ts';
 import type { CallGraph } from '../sql/call-graph.ts';
 import { type Findings, NEUTRAL_SETTINGS } from '../sql/routines.ts';
-import { type AskCatalog, type FunctionSurvey, READ_EVERY_MS, Readings } from './function-survey.ts';
+import type { AskCatalog } from './catalog-reading.ts';
+import { type FunctionSurvey, READ_EVERY_MS, Readings } from './function-survey.ts';
 import type { PoolKind } from './kinds.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { ServerConnection } from './server-connection.ts';
@@ -36,8 +37,8 @@ export class PoolFunctions implements Findings {
     return this.#survey.findingsFor(this.#kind).customSettings;
   }
 
-  get blindSetters(): RegExp | null {
-    return this.#survey.findingsFor(this.#kind).blindSetters;
+  get mentionedSettings(): readonly string[] {
+    return this.#survey.findingsFor(this.#kind).mentionedSettings;
   }
 
   get runGivenText(): boolean {
@@ -73,7 +74,7 @@ export class PoolFunctions implements Findings {
         error === null ? answered(rows) : answered(null, error),
       );
     readings.running += 1;
-    this.#survey.read(this.#kind, ask, (isRead, error) => {
+    this.#survey.readWithExpressions(this.#kind, ask, (isRead, error) => {
       readings.running -= 1;
       if (isRead) readings.note(now_ms);
       if (error !== undefined && fieldOf(error, 0, error.length, 'C') === INSUFFICIENT_PRIVILEGE)

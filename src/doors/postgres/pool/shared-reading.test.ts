@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { RealClock } from '../../../node/real-clock.ts';
-import { type AskCatalog, FunctionSurvey } from './function-survey.ts';
+import type { AskCatalog } from './catalog-reading.ts';
+import { FunctionSurvey } from './function-survey.ts';
 
 test('sessions that come together read the body of a function once', async () => {
   const survey = new FunctionSurvey({ clock: new RealClock(), now_ms: 0 });

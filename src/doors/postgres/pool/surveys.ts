@@ -1,6 +1,7 @@
 /** The surveys of a group's databases, and the readings of them that need a connection of the gateway's own. */
 import { LOWERING_EXPRESSIONS } from '../sql/weak-commits.ts';
-import { type AskCatalog, FunctionSurvey } from './function-survey.ts';
+import type { AskCatalog } from './catalog-reading.ts';
+import { FunctionSurvey } from './function-survey.ts';
 import type { PoolKind } from './kinds.ts';
 import type { QuestionContext, Questions } from './questions.ts';
 import type { ServerConnection } from './server-connection.ts';
@@ -74,7 +75,7 @@ export class Surveys {
     this.#awaitingReading.set(key, waiting);
     this.#connect(beside, (ask, close) => {
       this.#awaitingReading.delete(key);
-      survey.read(kind, ask, () => {
+      survey.readWithExpressions(kind, ask, () => {
         close();
         for (const goOn of waiting) goOn();
       });

@@ -5,7 +5,10 @@
  * Invariants:
  * 1. A claimed backend serves no other session, and its session uses no other backend.
  * 2. What a statement or the survey of functions suggests was asked for before (after-transaction.ts), so a session outlives its claimed backend.
+ * 3. The exception is a backend with `Mark.unreadSettings`. Its settings are read before it changes hands, and if it is lost before
+ *    that, the session ends, since it would go on with older ones.
  */
+import { connectionEnded, type Failure } from '../errors.ts';
 import { Mark } from '../pool/backend-marks.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { Claim, ServerConnection } from '../pool/server-connection.ts';
@@ -24,6 +27,7 @@ export interface ClaimingSession {
   readonly isClosed: boolean;
   readonly channels: ReadonlySet<string>;
   notify(bytes: Buffer): void;
+  fail(failure: Failure): void;
   /** The backend has something that cannot move, and is the session's own from now on. */
   pinTo(connection: ServerConnection, reason: PinReason): void;
 }
@@ -64,7 +68,12 @@ export class BackendClaim implements Claim {
   }
 
   lost(): void {
+    const hasLostSettings = this.connection?.has(Mark.unreadSettings);
     this.#end();
+    if (hasLostSettings)
+      this.#session.fail(
+        connectionEnded('The connection to PostgreSQL was lost, with what a function or view may have set there.'),
+      );
     this.#host.transactionEnded();
   }
 
@@ -74,6 +83,7 @@ export class BackendClaim implements Claim {
       const holdsLocks = holders?.includes(` ${connection.processId} `);
       if (holdsLocks === false) connection.marks |= Mark.noLocks;
       if (holdsLocks) this.#answered(connection, 'advisory');
+      else if (connection.has(Mark.unreadSettings)) this.#askBackend(connection, true);
       else if (holders === null || isThorough) this.#askBackend(connection, isThorough);
       else this.#answered(connection, null);
     });
@@ -85,11 +95,17 @@ export class BackendClaim implements Claim {
       if (connection.isClosed) return;
       // A role that may not read the catalogs is not pinned for that alone.
       if (error === null && rows[0]?.[0] !== 'f') this.#answered(connection, 'function');
-      else if (error !== null || !withSettings || this.#session.isClosed) this.#answered(connection, null);
-      else
-        this.#reader.read(connection, Leaves.settings, (isRead) =>
-          isRead ? this.#answered(connection, null) : connection.destroy(),
-        );
+      else if (this.#session.isClosed) this.#answered(connection, null);
+      else if (connection.has(Mark.unreadSettings) || (withSettings && error === null)) this.#readSettings(connection);
+      else this.#answered(connection, null);
+    });
+  }
+
+  #readSettings(connection: ServerConnection): void {
+    this.#reader.read(connection, Leaves.settings, (isRead) => {
+      if (!isRead) return connection.destroy();
+      connection.marks &= ~Mark.unreadSettings;
+      this.#answered(connection, null);
     });
   }
 

@@ -2,6 +2,7 @@
  * What a session has set. To read that from its backend, instead of following the statements, makes rollbacks, SET LOCAL and
  * functions right by themselves.
  */
+import { Mark } from '../pool/backend-marks.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
@@ -70,7 +71,9 @@ export class SettingsReader {
 
   /** `timeout`: the session's statement_timeout, where it had to be taken away for this to end. */
   #read(connection: ServerConnection, withListed: boolean, timeout: string | null, done: Done): void {
-    const names = [...new Set([...this.#custom, ...this.#pool.functions.customSettings])];
+    const { customSettings, mentionedSettings } = this.#pool.functions;
+    const mentioned = connection.has(Mark.unreadSettings) ? mentionedSettings : [];
+    const names = [...new Set([...this.#custom, ...customSettings, ...mentioned])];
     const custom = names.length === 0 ? '' : customSettingsQuery(names);
     const sql = withListed ? `${settingsQuery(connection.roleOid)}; ${custom}` : custom;
     connection.work(readCommitted(sql), (error, rows) => {

@@ -6,7 +6,7 @@ import type { ServerConnection } from '../pool/server-connection.ts';
 import { errorResponse } from '../protocol/messages.ts';
 import { RoleSync } from '../roles/role-keeper.ts';
 import type { CallGraph } from '../sql/call-graph.ts';
-import { Leaves } from '../sql/session-state.ts';
+import { Leaves, UNSEEN } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import { Due, dueAfter, isSetAsAnother, type Step } from './after-transaction.ts';
 import type { ClientOutput } from './client-output.ts';
@@ -19,6 +19,7 @@ import type { SettingsReader } from './settings-reader.ts';
 export interface SettlingSession {
   readonly pool: Pool;
   readonly machine: SessionMachine;
+  readonly connection: ServerConnection | null;
   readonly output: ClientOutput;
   readonly listening: SessionChannels;
   readonly reader: SettingsReader;
@@ -33,6 +34,9 @@ export class Settling {
   readonly #host: SessionContext;
   /** The survey in which the transaction's first statement was looked up. */
   #namedBy: CallGraph | null = null;
+  /** The transaction may have defined a function. */
+  #hasDefined = false;
+  #mayHaveCalledDefined = false;
 
   constructor(session: SettlingSession, host: SessionContext) {
     this.#session = session;
@@ -44,6 +48,7 @@ export class Settling {
     const { machine, reader, pool } = this.#session;
     machine.owe(dueAfter(effects));
     reader.note(effects);
+    this.#mayHaveCalledDefined ||= effects.callsDefined;
     if (effects.runsDynamicSql) this.noteCalls(pool.functions.calls.byAnyFunction, null);
     // What a block composes may be a function that changes roles.
     if (effects.functions || (effects.runsDynamicSql && !this.#host.ownsRoles)) this.#noteDefinition();
@@ -52,10 +57,18 @@ export class Settling {
   /** Called for each statement, with what the functions that it names may leave. */
   noteCalls(leaves: number, effects: Effects | null): void {
     this.#namedBy ??= this.#session.pool.functions.calls;
+    if (this.#hasDefined && !effects?.definitions.length && !effects?.mayCommit) this.#mayHaveCalledDefined = true;
     if (leaves === 0) return;
-    this.#session.machine.owe(leaves);
+    this.#owe(leaves);
     // It may attach one of them.
     if (effects !== null && effects.definitions.length > 0) this.#noteDefinition();
+  }
+
+  /** A suspicion pins nobody. Whoever names a function that sets unknown names was pinned for that (translator.ts). */
+  #owe(leaves: number): void {
+    const { machine, connection } = this.#session;
+    machine.owe(leaves & ~UNSEEN);
+    if (leaves & Leaves.unread && connection !== null) connection.marks |= Mark.unreadSettings;
   }
 
   #noteDefinition(): void {
@@ -63,6 +76,7 @@ export class Settling {
     // Also now: the word at the end may reach another node later than a client that has heard of the commit.
     if (!(machine.due & Due.functions)) this.#host.functionsChanged(pool.database);
     machine.owe(Due.functions);
+    this.#hasDefined = true;
   }
 
   /** Takes steps until one has to wait, or the session has settled. */
@@ -87,6 +101,8 @@ export class Settling {
       case 'detach':
       case 'keep':
         this.#namedBy = null;
+        this.#hasDefined = false;
+        this.#mayHaveCalledDefined = false;
         session.settled(connection);
         return false;
       case 'announceFunctions':
@@ -150,7 +166,9 @@ export class Settling {
     const { settings } = reader;
     if (pool.functions.runGivenText) connection.marks |= Mark.mayHavePrepared;
     const areNamesKnown = (this.#namedBy ?? calls) === calls && !machine.keepsBackend;
-    machine.owe(areNamesKnown ? calls.byAttached : calls.byAnyFunction);
+    this.#owe(areNamesKnown ? calls.byAttached : calls.byAnyFunction);
+    if (this.#mayHaveCalledDefined && (this.#namedBy ?? calls) !== calls && calls.byAnyFunction & Leaves.unknownNames)
+      this.#session.pin('setting');
     if (machine.due & Due.settings && settings.get(ROLE) !== undefined) machine.owe(Due.roleSwitch);
     if (settings.createsTemporary ?? pool.createsTemporary) machine.owe(Leaves.unmovable);
   }

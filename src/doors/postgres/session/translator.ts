@@ -30,7 +30,7 @@ import {
 import { type Command, commandsIn } from '../sql/commands.ts';
 import { effectsOnceRaised } from '../sql/effects.ts';
 import { keepReadOnly } from '../sql/read-only.ts';
-import { Leaves } from '../sql/session-state.ts';
+import { hasLastingSetConfig, Leaves } from '../sql/session-state.ts';
 import { type Effects, type PinReason, withUnseen } from '../sql/statement-effects.ts';
 import { effectsWhenBound } from './bind-values.ts';
 import type { CommandTracker } from './command-tracker.ts';
@@ -247,7 +247,6 @@ export class Translator {
     if (effects !== null && this.#mustWaitToRun(to, effects.commands, chunk, start, end)) return this.#hold();
     if (this.#checks.mustCheck(effects) || this.#checks.mustReveal(effects)) return Taken.not;
     this.#checks.statementSent();
-    this.#pinForSetters(chunk, start + HEADER_BYTES, end);
     this.#noteCalls(to, effects, chunk, start + HEADER_BYTES, end);
     // PostgreSQL drops the statement without a name at a simple query.
     this.#names.dropUnnamed();
@@ -299,17 +298,30 @@ export class Translator {
     return effectsOnceRaised(bytes, start, end, escapes);
   }
 
-  #noteCalls(to: ServerConnection, effects: Effects | null, bytes: Buffer, start: number, end = bytes.length): void {
+  /** `bind`: the chunk with the statement's parameters, and where they lie in it. */
+  #noteCalls(
+    to: ServerConnection,
+    effects: Effects | null,
+    bytes: Buffer,
+    start: number,
+    end: number,
+    bind: Buffer = NO_TEXT,
+    bindStart = 0,
+    bindEnd = 0,
+  ): void {
     const { pool } = this.#session;
     const leaves = pool.functions.calls.namedIn(bytes, start, end);
     if (leaves & Leaves.origin && pool.kind === 'primary') to.marks |= Mark.origin;
+    if (leaves & Leaves.unread) {
+      to.marks |= Mark.unreadSettings;
+      // The function may execute what it is passed.
+      if (
+        leaves & Leaves.unknownNames ||
+        hasLastingSetConfig(bytes.latin1Slice(start, end) + bind.latin1Slice(bindStart, bindEnd))
+      )
+        this.#session.pin('setting');
+    }
     this.#session.noteCalls(leaves, effects);
-  }
-
-  /** A setting whose name only the function knows cannot be asked for, and so cannot move to another connection. */
-  #pinForSetters(chunk: Buffer, start: number, end: number): void {
-    const { blindSetters } = this.#session.pool.functions;
-    if (blindSetters?.test(chunk.latin1Slice(start, end))) this.#session.pin('setting');
   }
 
   /**
@@ -371,7 +383,6 @@ export class Translator {
     if (this.#checks.mustCheck(effects)) return Taken.not;
     const other = effects === null ? null : this.#checks.replacement(effects, to);
     if (effects !== null && effects.boundSettings.length > 0) this.#bindsSettings = true;
-    this.#pinForSetters(chunk, nameEnd + 1, end);
     if (other !== null) {
       const refused = message(Client.parse, chunk.subarray(nameStart, nameEnd + 1), Buffer.from(other), NO_TEXT);
       this.#parseChecked(to, name, null, refused, 0, nameEnd - start, refused.length);
@@ -493,7 +504,7 @@ export class Translator {
       this.#awaitsBind = false;
       if (unnamed !== UNSEEN) this.#session.lastStatement.set(unnamed?.message ?? null, HEADER_BYTES + 1);
       if (unnamed !== null) {
-        this.#noteCalls(to, unnamed.effects, unnamed.message, HEADER_BYTES);
+        this.#noteCalls(to, unnamed.effects, unnamed.message, HEADER_BYTES, unnamed.message.length, chunk, start, end);
         this.#binds(to, unnamed.effects, unnamed.message, HEADER_BYTES + 1, chunk, start, end);
       }
     } else if (prepared !== null) {
@@ -541,7 +552,7 @@ export class Translator {
     this.#session.lastStatement.set(prepared.text.body);
     const used = this.#admit(prepared.text.effects, to, chunk, start) ?? this.#use(to, prepared);
     if (typeof used === 'number') return used;
-    this.#noteCalls(to, prepared.text.effects, prepared.text.body, 0);
+    this.#noteCalls(to, prepared.text.effects, prepared.text.body, 0, prepared.text.body.length, chunk, start, end);
     this.#binds(to, prepared.text.effects, prepared.text.body, 0, chunk, start, end);
     to.pipeline.expect(Expect.done);
     const { name } = used;

@@ -5,9 +5,10 @@ import { auditTextOf, isDefinition } from './audit-text.ts';
 import { nameAt, sessionCommandsOf, settingAt } from './commands.ts';
 import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT, usedOnce } from './commit-level.ts';
 import { databasesNamedIn } from './database-names.ts';
+import { leavesOfDynamicSql, leavesOfRunner } from './dynamic-sql.ts';
 import { localFlagOf } from './local-flag.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
-import { createsTemporary, possibleStateOf } from './session-state.ts';
+import { createsTemporary, hasLastingSetConfig, Leaves, possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
 import { isOfSubscription } from './subscriptions.ts';
 import { hidesWarnings, mayLowerCommits, QUERY_RUNNERS } from './weak-commits.ts';
@@ -17,6 +18,8 @@ const SEQUENCE = /^(lastval|currval)$/;
 const ADVISORY = /^pg_(try_)?advisory_lock(_shared)?$/;
 const NAMES_DATABASES = /^(?:grant|revoke|alter|comment|security|do)$/;
 const LONE_CALL = /^select (?:pg_catalog \. )?pg_\w+ \([^()]*\)(?: as \w+)?$/;
+const CALLS_NOTHING = /^(?:create|alter|drop|grant|revoke|comment|set|reset|commit|end)$/;
+const USES_SETTINGS = /\b(?:set_config|current_setting)\b/i;
 const MESSAGE_LEVEL = 'client_min_messages';
 
 /** In a statement, because these are no settings of a session but names for several things. */
@@ -48,7 +51,10 @@ export function analyse(sql: string): Effects | null {
 
 function effectsIn(statements: Token[][], flags: BoundFlags): MutableEffects {
   const effects = noEffects();
-  for (const tokens of statements) analyseStatement(tokens, effects, flags);
+  for (const tokens of statements) {
+    analyseStatement(tokens, effects, flags);
+    if (effects.functions && !CALLS_NOTHING.test(wordAt(tokens, 0))) effects.callsDefined = true;
+  }
   effects.commands = sessionCommandsOf(statements);
   if (effects.boundSettings.length > 0) effects.boundSettings = usedOnce(effects.boundSettings, statements.flat());
   return effects;
@@ -64,7 +70,8 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, fla
   }
   if (NAMES_DATABASES.test(wordAt(tokens, 0))) effects.databases.push(...databasesNamedIn(tokens));
   // A view or a default does it in other sessions, as a function would.
-  if (effects.mayLowerCommits && /^(create|alter)$/.test(wordAt(tokens, 0))) effects.functions = true;
+  if (/^(create|alter)$/.test(wordAt(tokens, 0)))
+    effects.functions ||= effects.mayLowerCommits || tokens.some(({ value }) => USES_SETTINGS.test(value));
   switch (wordAt(tokens, 0)) {
     case 'set':
       analyseSet(tokens, effects);
@@ -123,10 +130,10 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, fla
 /** The body of a DO. */
 function lookAtBlock(body: string, effects: MutableEffects): void {
   lookForRoles(body, effects);
-  if (mayLowerCommits(body)) {
-    effects.mayLowerCommits = true;
-    if (/\b(?:create|alter)\b/i.test(body)) effects.functions = true;
-  }
+  const mayLower = mayLowerCommits(body);
+  if (mayLower) effects.mayLowerCommits = true;
+  if ((mayLower || USES_SETTINGS.test(body)) && /\b(?:create|alter)\b/i.test(body)) effects.functions = true;
+  noteDynamicSql(leavesOfDynamicSql(body), effects);
   if (/\b(?:prepare|deallocate)\b/i.test(body)) pin(effects, 'prepare');
   if (/\bsetseed\b|\bset\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'+seed'/i.test(body)) spoil(effects, 'setting');
   if (DEFINES_FUNCTIONS.test(body)) effects.functions = true;
@@ -135,6 +142,18 @@ function lookAtBlock(body: string, effects: MutableEffects): void {
   effects.custom.push(...customSettings);
   if (listedSettings || customSettings.length > 0) effects.settings = true;
   if (unmovable) pin(effects, computedSetting ? 'setting' : 'function');
+}
+
+/** `leaves`: as dynamic-sql.ts gives them. */
+function noteDynamicSql(leaves: number, effects: MutableEffects): void {
+  if (leaves & Leaves.unread) effects.hidesSettings = true;
+  if (leaves & Leaves.unknownNames) pin(effects, 'setting');
+}
+
+function lookAtRunner(tokens: readonly Token[], index: number, effects: MutableEffects): void {
+  effects.mayLowerCommits = true;
+  const isGivenSetter = tokens.some(({ kind, value }) => kind === 'text' && hasLastingSetConfig(value));
+  noteDynamicSql(leavesOfRunner(tokens, index) | (isGivenSetter ? Leaves.unknownNames : 0), effects);
 }
 
 /** SET [SESSION | LOCAL] name, SET TRANSACTION, SET ROLE, SET TIME ZONE ... */
@@ -180,7 +199,7 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects, flags: 
     else if (value === 'pg_settings' && isUpdated(tokens, index)) {
       effects.settings = true;
       effects.mayLowerCommits = true;
-    } else if (QUERY_RUNNERS.includes(value)) effects.mayLowerCommits = true;
+    } else if (QUERY_RUNNERS.includes(value)) lookAtRunner(tokens, index, effects);
     else if (ADVISORY.test(value)) pin(effects, 'advisory');
     else if (value === 'dblink_connect' || value === 'dblink_connect_u') pin(effects, 'function');
     else if (value === 'setseed') spoil(effects, 'setting');

@@ -1,7 +1,9 @@
 /** The queries that read the functions of a database, and what follows from their rows (pool/function-survey.ts). */
 import { type Callable, CallGraph, wordsIn } from './call-graph.ts';
+import { leavesOfDynamicSql } from './dynamic-sql.ts';
 import { CHANGES_ROLES } from './roles.ts';
-import { dottedNamesIn, leavesOf, type PossibleState, possibleStateOf } from './session-state.ts';
+import { dottedNamesIn, Leaves, leavesOf, type PossibleState, possibleStateOf } from './session-state.ts';
+import type { Expressions } from './stored-expressions.ts';
 import { IS_USERS_FUNCTION } from './subscriptions.ts';
 import { LOWERS_COMMITS, QUERY_RUNNERS } from './weak-commits.ts';
 
@@ -9,7 +11,7 @@ import { LOWERS_COMMITS, QUERY_RUNNERS } from './weak-commits.ts';
 export const Risk = { lowersCommits: 1, changesRoles: 2, any: 3 } as const;
 
 /** A function, or one piece of a long one. */
-export interface Routine extends Callable, Pick<PossibleState, 'customSettings' | 'computedSetting'> {
+export interface Routine extends Callable, Pick<PossibleState, 'customSettings'> {
   readonly version: string;
   readonly risks: number;
   readonly dottedNames: readonly string[];
@@ -22,8 +24,8 @@ export interface Findings {
   readonly calls: CallGraph;
   /** The settings with a dot that functions name. */
   readonly customSettings: readonly string[];
-  /** Finds the names of functions that compute the name of a setting; null when there are none. */
-  readonly blindSetters: RegExp | null;
+  /** Those that stored code may also read, or pass on as a name. Code that cannot be read may set any of them. */
+  readonly mentionedSettings: readonly string[];
   /** Some function executes text that it composes or is given, which may be a PREPARE. */
   readonly runGivenText: boolean;
   /** Where the extension is; null without it. */
@@ -51,6 +53,9 @@ const IS_USED = `p.oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg
  */
 const VERSION = `concat(p.oid, ' ', p.xmin, ' ', octet_length(p.prosrc), ${IS_USED}, p.oid IN (SELECT objid FROM ${MEMBERS}))`;
 
+/** PostgreSQL calls it, and no statement does. */
+const IS_CALLBACK = `(is_used OR prorettype = 'trigger'::regtype)`;
+
 /** Each row has a list with commas. */
 export const LIST_VERSIONS = `SELECT string_agg(${VERSION}, ',') FROM pg_proc p WHERE ${IS_USERS_FUNCTION}
   GROUP BY p.oid::int8 / ${VERSIONS_IN_ROW_MAX}`;
@@ -64,7 +69,8 @@ export function routinesQuery(versions: readonly string[]): string {
   const ascii = (text: string): string => `regexp_replace(${text}, '[^ -~' || chr(10) || ']', ' ', 'g')`;
   return `SELECT version, ${ascii('proname::text')}, ${ascii(`substr(body, at, ${PIECE_CHARS + OVERLAP_CHARS})`)},
       (SELECT encode(convert_to(nspname, 'UTF8'), 'hex') FROM pg_namespace WHERE oid = pronamespace AND prosrc = 'dblink_get_connections'),
-      is_used, prorettype = 'trigger'::regtype, extname IS NOT NULL, at = 1 AND ${LOWERS_COMMITS}, at = 1 AND ${CHANGES_ROLES}
+      is_used, prorettype = 'trigger'::regtype, extname IS NOT NULL, at = 1 AND ${LOWERS_COMMITS}, at = 1 AND ${CHANGES_ROLES},
+      prorettype = 'event_trigger'::regtype, probin IS NOT NULL AND provolatile = 'v' AND NOT ${IS_CALLBACK}
     FROM (SELECT *, ${VERSION} AS version, ${IS_USED} AS is_used, (SELECT lanname FROM pg_language WHERE oid = prolang),
         (SELECT extname FROM pg_extension WHERE oid = (SELECT refobjid FROM pg_depend
           WHERE classid = 'pg_proc'::regclass AND objid = p.oid AND deptype = 'e' LIMIT 1)),
@@ -74,38 +80,49 @@ export function routinesQuery(versions: readonly string[]): string {
 }
 
 export function routineOf([version, name, text, schema, ...flags]: readonly (string | null)[]): Routine {
-  const [isUsed = false, isTrigger = false, isOfExtension = false, lowers, changesRoles] = flags.map(
-    (flag) => flag === 't',
-  );
+  const [
+    isUsed = false,
+    isTrigger = false,
+    isOfExtension = false,
+    lowers,
+    changesRoles,
+    isEventTrigger,
+    isVolatileInC,
+  ] = flags.map((flag) => flag === 't');
   const body = text ?? '';
   const state = possibleStateOf(body);
+  // An extension runs statements of its own making, and `changesRoles` is false for the extensions that are known to be harmless.
+  const ofExtension = changesRoles ? Leaves.unread : 0;
+  const hidden = (leavesOfDynamicSql(body) | (isVolatileInC ? Leaves.unread : 0)) & (isOfExtension ? ofExtension : ~0);
   return {
+    kind: isEventTrigger ? 'eventTrigger' : 'function',
     customSettings: state.customSettings,
-    computedSetting: state.computedSetting,
     version: version ?? '',
     name: name ?? '',
     words: wordsIn(body),
-    leaves: leavesOf(state),
+    leaves: leavesOf(state) | hidden,
     risks: (lowers ? Risk.lowersCommits : 0) | (changesRoles ? Risk.changesRoles : 0),
     isDynamic: DYNAMIC.test(body),
     isAttached: isUsed && !isTrigger,
     // A user's trigger function is about to get its trigger.
     isFired: isTrigger && (isUsed || !isOfExtension),
     isOfExtension,
-    dottedNames: dottedNamesIn(body),
+    dottedNames: /current_setting|set_config|\bshow\b/i.test(body) || !isOfExtension ? dottedNamesIn(body) : [],
     dblinkSchema: typeof schema === 'string' ? Buffer.from(schema, 'hex').toString() : null,
   };
 }
 
 /** Sessions that may not write fire no trigger. */
-export function findingsOf(routines: readonly Routine[], mayWrite: boolean): Findings {
-  const setters = routines.filter(({ computedSetting }) => computedSetting);
-  const names = routines.flatMap((each) => [...each.customSettings, ...(setters.length > 0 ? each.dottedNames : [])]);
-  const words = setters.map(({ name }) => name.replaceAll(/\W/g, '.{1,4}'));
+export function findingsOf(
+  routines: readonly Routine[],
+  { relations, names }: Expressions,
+  mayWrite: boolean,
+): Findings {
+  const functions = mayWrite ? routines : routines.map((routine) => ({ ...routine, isFired: false }));
   return {
-    calls: new CallGraph(mayWrite ? routines : routines.map((routine) => ({ ...routine, isFired: false }))),
-    customSettings: [...new Set(names)],
-    blindSetters: words.length === 0 ? null : new RegExp(`(?<!\\w)(?:${words.join('|')})"?\\s*\\(`, 'i'),
+    calls: new CallGraph([...functions, ...relations]),
+    customSettings: [...new Set(routines.flatMap(({ customSettings }) => customSettings))],
+    mentionedSettings: [...new Set([...names, ...routines.flatMap(({ dottedNames }) => dottedNames)])],
     runGivenText: routines.some(({ isDynamic }) => isDynamic),
     dblinkSchema: routines.findLast(({ dblinkSchema }) => dblinkSchema !== null)?.dblinkSchema ?? null,
   };

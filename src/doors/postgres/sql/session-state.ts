@@ -17,7 +17,20 @@ export interface PossibleState {
 }
 
 /** `PossibleState` as bits, which say what a backend is to be asked for. */
-export const Leaves = { customSettings: 1, listedSettings: 2, settings: 3, unmovable: 4, origin: 8 } as const;
+export const Leaves = {
+  customSettings: 1,
+  listedSettings: 2,
+  settings: 3,
+  unmovable: 4,
+  origin: 8,
+  /** Code that cannot be read may set anything. That is rare, so the backend is asked only before it changes hands. */
+  unread: 1 << 16,
+  /** Nobody can tell the names of the settings that it makes, and PostgreSQL does not list them. So the session is pinned. */
+  unknownNames: 1 << 17,
+} as const;
+
+/** The bits that mark the backend or pin the session at once, and are never due. */
+export const UNSEEN = Leaves.unread | Leaves.unknownNames;
 
 export function leavesOf({
   customSettings,
@@ -30,7 +43,8 @@ export function leavesOf({
     (customSettings.length > 0 || computedSetting ? Leaves.customSettings : 0) |
     (listedSettings ? Leaves.listedSettings : 0) |
     (unmovable ? Leaves.unmovable : 0) |
-    (origin ? Leaves.origin : 0)
+    (origin ? Leaves.origin : 0) |
+    (computedSetting ? UNSEEN : 0)
   );
 }
 
@@ -77,6 +91,11 @@ export function createsTemporary(searchPath: string): boolean {
 /** Strings that could be passed to a function as the name of a setting. */
 export function dottedNamesIn(body: string): string[] {
   return [...body.matchAll(/'(\w+(?:\.\w+)+)'/g)].map(([, name = '']) => name.toLowerCase());
+}
+
+/** Whether a statement or its parameters have a `set_config` that outlasts the transaction, also within a string. */
+export function hasLastingSetConfig(text: string): boolean {
+  return text.matchAll(SET_CONFIG).some(({ index }) => !isLocal(text, text.indexOf('(', index)));
 }
 
 /** Whether the last argument in the parentheses that open there is `true`. */

@@ -29,6 +29,8 @@ export interface Effects {
   readonly mayCommit: boolean;
   /** Settings of the session may be others afterwards. */
   readonly settings: boolean;
+  /** It runs SQL that cannot be seen, which may set anything. */
+  readonly hidesSettings: boolean;
   readonly pin: PinReason | null;
   /** Settings of its own making (`app.user`), which PostgreSQL has in no table. */
   readonly custom: readonly string[];
@@ -71,6 +73,8 @@ export interface Effects {
   readonly definesRoles: boolean;
   /** It may define functions. */
   readonly functions: boolean;
+  /** It may go on to call one of those. */
+  readonly callsDefined: boolean;
   /** It makes or alters a subscription. */
   readonly subscribes: boolean;
   /** Nobody may be connected to this database for it; null for none. */
@@ -95,6 +99,7 @@ export function noEffects(): MutableEffects {
   return {
     mayCommit: false,
     settings: false,
+    hidesSettings: false,
     pin: null,
     custom: [],
     refused: '',
@@ -117,6 +122,7 @@ export function noEffects(): MutableEffects {
     roles: false,
     definesRoles: false,
     functions: false,
+    callsDefined: false,
     subscribes: false,
     leaves: null,
     databases: [],
@@ -133,5 +139,13 @@ export const COMMITS: Effects = { ...noEffects(), mayCommit: true };
 export function withUnseen(seen: Effects | null): Effects {
   const effects = seen ?? COMMITS;
   const pin = effects.pin === 'load' || effects.pin === 'setting' ? effects.pin : 'unseen';
-  return { ...effects, mayCommit: true, mayLowerCommits: true, settings: true, pin, whenLocal: null };
+  return {
+    ...effects,
+    mayCommit: true,
+    mayLowerCommits: true,
+    settings: true,
+    hidesSettings: true,
+    pin,
+    whenLocal: null,
+  };
 }
