@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
 import {
@@ -63,6 +63,49 @@ describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`
     await Promise.all(sessions.slice(1).map((session) => session.value('SELECT pg_backend_pid()')));
     expect(await first.value('SELECT pg_backend_pid()')).toBe(pid);
     expect(await first.ask(ask('COMMIT'))).toBe('CZ');
+  });
+
+  test('the wait for a connection ends at the statement_timeout of the session or its role', async () => {
+    await (await open()).ask(ask("CREATE ROLE hurried LOGIN; ALTER ROLE hurried SET statement_timeout = '400ms'"));
+    for (const login of [{ statement_timeout: '400' }, { user: 'hurried' }]) {
+      const [one, two, late] = await Promise.all([open(login), open(login), open(login)]);
+      for (const client of [one, two]) await expect.poll(() => client.ask(ask('BEGIN'))).toBe('CZ');
+      expect(await late.ask(ask('SELECT 1'))).toBe('E57014 Z');
+      for (const client of [one, two]) await client.ask(ask('COMMIT'));
+      await expect.poll(() => late.ask(ask('SELECT 1'))).toBe('TDCZ');
+    }
+  });
+
+  test.each(['folkmoot.pool_mode=sesion', 'folkmoot.causal_reads=of course', 'folkmoot.causal_read=on'])(
+    'the start-up parameter %s is refused',
+    async (given) => {
+      const [name = '', value = ''] = given.split('=');
+      await expect(open({ [name]: value })).rejects.toThrow(/22023|42704/);
+    },
+  );
+
+  test('session pooling is given however it is asked for, and no misspelt mode is stored', async () => {
+    const [spelled, later] = [await open({ 'folkmoot.pool_mode': 'Session' }), await open()];
+    await later.ask(ask("SET folkmoot.pool_mode = 'session'"));
+    const backends = [await spelled.value('SELECT pg_backend_pid()'), await later.value('SELECT pg_backend_pid()')];
+    const other = await open();
+    expect(backends).not.toContain(await other.value('SELECT pg_backend_pid()'));
+    expect(await other.ask(ask("ALTER ROLE postgres SET folkmoot.pool_mode = 'sesion'"))).toBe('E22023 Z');
+  });
+
+  test("open sessions get the servers' new idle_session_timeout", async () => {
+    const [client, primary] = [await open(), servers.servers[0] as RealServer];
+    await client.value('SELECT 1');
+    const setTo = (value: string): void => {
+      primary.sql(`ALTER SYSTEM SET idle_session_timeout = '${value}'`);
+      primary.sql('SELECT pg_reload_conf()');
+      servers.timeouts = value;
+      servers.set('serving');
+    };
+    setTo('1h');
+    onTestFinished(() => setTo('0'));
+    const known = () => [...door.first.pools.values()].find(({ user }) => user === 'postgres')?.idleTimeout;
+    await expect.poll(() => client.value('SELECT 1').then(known)).toBe('1h');
   });
 
   test('a session that has waited too long is told that nothing was done, and goes on', async () => {

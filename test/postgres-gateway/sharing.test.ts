@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
 import type { GatewayLimits } from '../../src/doors/postgres/limits.ts';
@@ -226,6 +226,20 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     expect(await other.value('SELECT pg_backend_pid()')).toBe(backend);
     expect(await other.ask(ask('EXECUTE secret'))).toBe('E26000 Z');
     primary.sql('DROP FUNCTION run');
+  });
+
+  test.each([
+    ['-c folkmoot.causal_reads=t', 'SELECT 1'],
+    ['-c folkmoot.causal_reads=off', 'SET folkmoot.causal_reads = on'],
+  ])('waits for fresh reads with %s and after %s', async (options, sql) => {
+    await begin();
+    const reader = await RawClient.open(door.readPort, { options });
+    await expect.poll(() => door.first.revocations.floor, PATIENCE).not.toBeNull();
+    await reader.ask(ask(sql));
+    door.first.routes.hasReplayed = () => true;
+    const choose = vi.spyOn(door.first.causalReads, 'choose');
+    await reader.value('SELECT 1');
+    expect(choose).toHaveBeenCalled();
   });
 
   test('does not go back to what its own function set earlier on another server', async () => {

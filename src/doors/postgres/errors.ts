@@ -52,6 +52,15 @@ export function badSwitch(word: string): Failure {
   return failure('FATAL', '42601', `invalid command-line argument for server process: ${word}`, '', hint);
 }
 
+export function unknownOwnSetting(name: string): Failure {
+  const hint = 'A client can give folkmoot.pool_mode and folkmoot.causal_reads.';
+  return failure('FATAL', '42704', `unrecognized configuration parameter "${name}"`, '', hint);
+}
+
+export function badOwnSetting(name: string, value: string, values: string): Failure {
+  return failure('FATAL', '22023', `invalid value for parameter "${name}": "${value}"`, '', `Give ${values}.`);
+}
+
 export function tlsRequired(): Failure {
   return failure('FATAL', '28000', 'connections without TLS are not taken here', '', 'Connect with sslmode=require.');
 }
@@ -184,6 +193,11 @@ export function outcomeUnknown(why: string): Failure {
 
 export function cancelled(): Failure {
   return failure('ERROR', '57014', 'canceling statement due to user request');
+}
+
+export function timedOutWaiting(): Failure {
+  const detail = 'The statement waited for a connection to PostgreSQL; nothing was done.';
+  return failure('ERROR', '57014', 'canceling statement due to statement timeout', detail);
 }
 
 export function tooManyNotifications(): Failure {

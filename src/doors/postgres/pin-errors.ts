@@ -13,7 +13,7 @@ const PINS: Readonly<Record<PinReason, readonly [cause: string, cure: string]>> 
   role: ['SET SESSION AUTHORIZATION, or a setting made as another role', 'Use SET LOCAL, or reset it after use.'],
   load: ['LOAD', 'Put the library into session_preload_libraries.'],
   setting: [
-    'set_config with a computed name, code that executes a statement that it is given, or a seed of random()',
+    'set_config with a computed name, code that executes a statement that it is given, SET folkmoot.pool_mode, or a seed of random()',
     'Write the name into the statement or pass true for is_local, or run DISCARD ALL after use.',
   ],
   listen: ['LISTEN in another encoding than UTF-8', 'Listen with client_encoding UTF8.'],

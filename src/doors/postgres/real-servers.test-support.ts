@@ -155,6 +155,7 @@ export class TestServers implements PostgresServers {
   /** Nodes of which the view knows how far they have replayed. */
   replayed = new Map<number, bigint>();
   hidesWarnings = false;
+  timeouts = '';
   losesCommits = false;
 
   constructor(servers: RealServer[]) {
@@ -179,6 +180,7 @@ export class TestServers implements PostgresServers {
       primary: this.#primary,
       upcoming: this.#upcoming,
       hidesWarnings: this.hidesWarnings,
+      timeouts: this.timeouts,
       refusesWrites: this.losesCommits,
       losesCommits: this.losesCommits,
       servers,

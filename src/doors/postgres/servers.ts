@@ -33,6 +33,8 @@ export interface PostgresView {
   readonly majorVersion?: number;
   /** `client_min_messages` is `error` for all servers, or is about to be. */
   readonly hidesWarnings?: boolean;
+  /** Changes with the servers' `idle_session_timeout` and `statement_timeout`, which the gateway also enforces. */
+  readonly timeouts?: string;
   /** Its roles are copies of those of a first group that was lost. */
   readonly hasLostRoles?: boolean;
   /** The cluster is a standby, or on its way to or from being one: the gateway writes nothing of its own. */
@@ -52,7 +54,7 @@ export interface PostgresServers {
   view(): PostgresView;
   /** What `view` gave last, or a newer one. Cheaper, since a primary's lease is not checked. */
   readonly lastView?: PostgresView | null;
-  /** Calls `listener` after every change of availability, epoch, primary, upcoming, membership, `hidesWarnings`. Returns what ends that. */
+  /** Calls `listener` after every change of availability, epoch, primary, upcoming, membership, `hidesWarnings`, `timeouts`. Returns what ends that. */
   watch(listener: () => void): () => void;
   /**
    * A byte stream to the PostgreSQL server of a node: its unix socket here, or through the tunnel. Errors come as 'error'; nothing

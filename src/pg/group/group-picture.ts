@@ -39,6 +39,8 @@ export interface GroupPicture {
   readonly majorVersion: number;
   /** `client_min_messages` is `error` for all servers, or is about to be. */
   readonly hidesWarnings: boolean;
+  /** As in `PostgresView`. */
+  readonly timeouts?: string;
   readonly hasLostRoles: boolean;
   /** These five are explained in `PostgresView`, and left out in a cluster that was never part of a pair. */
   readonly isStandby?: boolean;
@@ -51,6 +53,8 @@ export interface GroupPicture {
   /** Equal when nothing has changed. */
   readonly text: string;
 }
+
+const GATEWAY_TIMEOUTS = /^(?:idle_session|statement)_timeout$/i;
 
 export interface PictureInput {
   readonly record: GroupRecord | null;
@@ -86,6 +90,9 @@ export function pictureOf(input: PictureInput): GroupPicture {
   // A node that is cut off from the catalog hears of a demotion from the primary.
   const isTold = input.isCatalogCurrent === false && !isFull && input.report(primary)?.isReadOnly === true;
   const isLosing = isTold || (record?.feed === undefined && losesCommits(standby));
+  const timeouts = Object.entries(record?.settings ?? {})
+    .filter(([name]) => GATEWAY_TIMEOUTS.test(name))
+    .join();
   const essence = [
     availability,
     reason,
@@ -94,6 +101,7 @@ export function pictureOf(input: PictureInput): GroupPicture {
     upcoming,
     isFull,
     hidesWarnings,
+    timeouts,
     standby?.phase,
     isLosing,
     ...roles,
@@ -109,6 +117,7 @@ export function pictureOf(input: PictureInput): GroupPicture {
     isFull,
     majorVersion: record?.version ?? 0,
     hidesWarnings,
+    ...(timeouts !== '' && { timeouts }),
     hasLostRoles: record?.hasLostRoles === true,
     ...(standby && {
       isStandby: standby.phase !== 'primary',

@@ -35,6 +35,15 @@ test('no setting keeps the node from reading in the log what a standby lacks', a
   expect(await refusalOf('Log_Min_Messages', ' fatal', null)).toMatch(/in a cluster/);
   expect(await refusalOf('log_error_verbosity', 'verbose', null)).toBeNull();
   expect(await refusalOf('log_min_messages', 'log', null)).toBeNull();
+  for (const list of ['fatal, autovacuum:warning', 'warning,startup:PANIC', '"walreceiver:fatal", log'])
+    expect(await refusalOf('log_min_messages', list, null)).toMatch(/in a cluster/);
+  expect(await refusalOf('log_min_messages', 'warning, autovacuum:debug1', null)).toBeNull();
+});
+
+test("PostgreSQL's restrictions of TLS are refused, unless the gateway keeps them anyway", async () => {
+  expect(await refusalOf('ssl_min_protocol_version', 'TLSv1.3', null)).toMatch(/no effect/);
+  expect(await refusalOf('SSL_CRL_FILE', 'revoked.pem', null)).toMatch(/no effect/);
+  expect(await refusalOf('ssl_min_protocol_version', 'TLSv1.2', null)).toBeNull();
 });
 
 test('the gateway refuses in ALTER SYSTEM what is fixed on the command line', () => {

@@ -20,6 +20,9 @@ const UNUSABLE: Readonly<Record<string, readonly string[]>> = {
   log_min_messages: ['fatal', 'panic'],
 };
 
+const RESTRICTS_TLS =
+  /^ssl_(?:m(?:in|ax)_protocol_version|(?:tls13_)?ciphers|groups|ecdh_curve|(?:ca|crl|cert|key)_file|crl_dir)$/;
+
 /** With less of them PostgreSQL does not start where there are replication slots, or only without these. */
 const WANTED_BY_SLOTS: readonly string[] = ['wal_level', 'max_replication_slots'];
 
@@ -35,8 +38,17 @@ export async function refusalOf(name: string, value: string, libraries: string |
   if (isManaged(name)) return `the setting ${name} of PostgreSQL is managed by the cluster`;
   if (!NAME.test(name) || /[\0\n\r]/.test(value)) return `PostgreSQL has no setting like ${name}`;
   const known = name.toLowerCase();
-  if (UNUSABLE[known]?.includes(value.trim().toLowerCase())) return `${name} cannot be ${value} in a cluster`;
+  // From PostgreSQL 19 on, log_min_messages is a list with a level for each kind of process.
+  const words = value.toLowerCase().match(/\w+/g) ?? [];
+  if (words.some((word) => UNUSABLE[known]?.includes(word))) return `${name} cannot be ${value} in a cluster`;
+  if (RESTRICTS_TLS.test(known) && !isKeptByGateway(known, value))
+    return `${name} would have no effect, since TLS ends in the gateway, which uses the certificates of --tls-dir`;
   return LIBRARY_LISTS.includes(known) ? refusalOfLibraries(known, value, libraries) : null;
+}
+
+/** Node.js takes no protocol before TLS 1.2. */
+function isKeptByGateway(name: string, value: string): boolean {
+  return value === '' || (name === 'ssl_min_protocol_version' && /^tlsv1(?:\.[12])?$/i.test(value));
 }
 
 async function refusalOfLibraries(name: string, value: string, folder: string | null): Promise<string | null> {

@@ -16,7 +16,8 @@ export const OWN_SETTINGS = `SET LOCAL role TO DEFAULT; SELECT pg_catalog.curren
   pg_catalog.has_parameter_privilege(session_user, 'block_size', 'alter system'),
   pg_catalog.current_setting('synchronous_commit'), pg_catalog.current_setting('client_min_messages'),
   ${LACKS_TRIGGER}, ${SERVER_USE}, pg_catalog.current_setting('search_path'),
-  pg_catalog.has_function_privilege('pg_catalog.pg_replication_origin_session_is_setup()', 'execute')`;
+  pg_catalog.has_function_privilege('pg_catalog.pg_replication_origin_session_is_setup()', 'execute'),
+  pg_catalog.current_setting('statement_timeout')`;
 
 /** 0 for a setting that is missing or no positive number. */
 export function countOf(setting: string | null | undefined): number {

@@ -20,6 +20,7 @@ import { fieldOf } from '../protocol/messages.ts';
 import type { Admission } from '../session/admission.ts';
 import { readCommitted, SessionSettings } from '../session/settings.ts';
 import { keepsCommitsSafe } from '../sql/commit-level.ts';
+import { flagOf, modeOf } from '../sql/own-settings.ts';
 import { createsTemporary, Leaves } from '../sql/session-state.ts';
 import type { PinReason } from '../sql/statement-effects.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
@@ -93,6 +94,10 @@ export class Pool implements ConnectionOwner {
   causalReads: boolean | null = null;
   /** idle_session_timeout of a session that has not set it. */
   idleTimeout = '0';
+  /** The same for statement_timeout. */
+  statementTimeout = '0';
+  /** As in the view when those two were read. */
+  #timeouts: string;
   /** What `createsTemporary` says of the search path of a session that has not set one. */
   createsTemporary = false;
   /** `folkmoot.server_connections`; 0 when it is not set. */
@@ -133,6 +138,7 @@ export class Pool implements ConnectionOwner {
     this.database = database;
     this.user = user;
     this.atStart = atStart;
+    this.#timeouts = host.routes.view.timeouts ?? '';
     this.functions = new PoolFunctions(host, kind, database);
     this.handOver = new HandOver(host, this.#idle, () => this.serve());
   }
@@ -363,6 +369,10 @@ export class Pool implements ConnectionOwner {
   /** Roles have moved: what leads to a server that is not the right one any more is ended. */
   routesChanged(): void {
     const { routes } = this.#host;
+    const { timeouts = '' } = routes.view;
+    // Only a new backend tells what a session has that has set nothing.
+    if (timeouts !== this.#timeouts) this.renew();
+    this.#timeouts = timeouts;
     this.welcomes = new WeakMap();
     for (const connection of [...this.#all]) {
       this.#noteMessageLevel(connection);
@@ -452,7 +462,7 @@ export class Pool implements ConnectionOwner {
       }
       const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid, isSuperuser, ...settings] =
         rows[0] ?? [];
-      const [commits, level, lacksTrigger, serverLimit, serverUse, searchPath, maySeeOrigin] = settings;
+      const [commits, level, lacksTrigger, serverLimit, serverUse, searchPath, maySeeOrigin, timeout] = settings;
       this.#host.room.noteUse(connection.node, countOf(serverLimit), countOf(serverUse));
       if (this.#failsTrial(connection)) {
         this.#remove(connection);
@@ -475,17 +485,18 @@ export class Pool implements ConnectionOwner {
         this.#rest();
         return;
       }
-      this.mode = mode === 'session' ? 'session' : 'transaction';
+      this.mode = modeOf(mode ?? '') ?? 'transaction';
       this.#size = countOf(size);
       this.serverConnections_max = countOf(serverSize);
       this.idleTimeout = idleTimeout ?? '0';
+      this.statementTimeout = timeout ?? '0';
       connection.roleOid = roleOid ?? '0';
       this.#maySeeOrigin = maySeeOrigin === 't' && this.kind === 'primary';
       this.createsTemporary = createsTemporary(searchPath ?? '');
       if (!keepsCommitsSafe(commits ?? '') || hidesWarnings(level ?? '')) connection.marks |= Mark.weakDefaults;
       if (this.hasLoginTrigger) connection.usedBy = LOGIN_TRIGGER;
       this.#noteMessageLevel(connection);
-      this.causalReads = causal !== 'off' && causal !== 'false';
+      this.causalReads = flagOf(causal ?? '') ?? true;
       if (lacksTrigger === 't' && this.kind === 'primary') void this.#guardFirst(connection);
       else this.giveBack(connection);
       this.#grow();

@@ -44,7 +44,6 @@ import { ClientOutput } from './client-output.ts';
 import { CommandTracker } from './command-tracker.ts';
 import { ConnectionWait, type WaitingSession } from './connection-wait.ts';
 import { errorClassOf } from './error-class.ts';
-import { idleFailure } from './idle-limits.ts';
 import { LastStatement } from './last-statement.ts';
 import { Notices } from './notices.ts';
 import { ReplayWait } from './replay-wait.ts';
@@ -56,6 +55,7 @@ import type { SessionSettings } from './settings.ts';
 import { SettingsReader } from './settings-reader.ts';
 import { Settling, type SettlingSession } from './settling.ts';
 import { StatementNames } from './statement-names.ts';
+import { idleFailure, waitFailure } from './time-limits.ts';
 import type { Welcomed } from './welcome.ts';
 
 /** For so long after its last statement a session can ask for the last value of a sequence, also while others wait. */
@@ -262,6 +262,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
       });
     connection.marks |= marksAfter(effects, pool.kind, ownsRoles);
     if (effects.mayCommit) connection.pipeline.mayHaveCommitted = true;
+    if (effects.wantsCausalReads) this.#wait.causalReads = true;
     if (effects.showsBackendId) this.identity.knowsBackendId = true;
     // Within a transaction it has its connection anyway.
     const isKept = effects.pin === 'sequence' && connection.pipeline.status !== Status.idle;
@@ -536,6 +537,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
       this.terminate(connectionEnded('Rights of the role were revoked, and PostgreSQL has not confirmed that yet.'));
     if (this.#isLeaving) this.leave();
     if (machine.phase === 'held') this.#sweepHeld();
+    if (machine.phase === 'held' || machine.phase === 'queued') this.#sweepWait();
     if (!machine.takesMessages || machine.isInTransaction) return;
     const idle_ms = now_ms - Math.max(this.#claim.answeredAt_ms, input.lastActive_ms);
     const failure = idleFailure(this.settings, pool.idleTimeout, idle_ms);
@@ -544,6 +546,13 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     if (this.#connection === null || !machine.needsPinCheck(isWanted) || input.isCut || input.needsConnection) return;
     machine.beginPinCheck();
     this.#settling.run(this.#connection);
+  }
+
+  #sweepWait(): void {
+    // Until its claimed backend has been read, the session may have another timeout than is known.
+    if (this.#requestAt_ms === 0 || this.claimed?.has(Mark.unreadSettings)) return;
+    const failure = waitFailure(this.settings, this.pool.statementTimeout, this.#host.now_ms - this.#requestAt_ms);
+    if (failure !== null && (this.machine.phase === 'held' || this.#wait.end())) this.#refuse(failure);
   }
 
   #sweepHeld(): void {

@@ -44,7 +44,7 @@ export class ConnectionWait implements Waiter {
   readonly #session: WaitingSession;
   readonly #host: SessionContext;
   /** What the client has asked for; null for what the role or database says. */
-  readonly #causalReads: boolean | null;
+  causalReads: boolean | null;
   /** `preparing`: a connection is being made ready for the session. */
   #state: 'none' | 'waiting' | 'preparing' = 'none';
   /** Goes up each time: a server that was looked for before is none that has seen enough now. */
@@ -57,7 +57,7 @@ export class ConnectionWait implements Waiter {
     this.#session = session;
     this.asOf = session.pool.kind === 'primary' ? Number.POSITIVE_INFINITY : 0;
     this.#host = host;
-    this.#causalReads = causalReads;
+    this.causalReads = causalReads;
   }
 
   get settings(): SessionSettings {
@@ -76,7 +76,7 @@ export class ConnectionWait implements Waiter {
   mayReadAtOnce(node: NodeId): boolean {
     const { pool } = this.#session;
     if (pool.kind === 'primary' || this.identity === null) return true;
-    if (this.#causalReads ?? pool.causalReads ?? true) return false;
+    if (this.causalReads ?? pool.causalReads ?? true) return false;
     const { floor } = this.#host.revocations;
     return floor !== null && this.#host.routes.hasReplayed(node, floor);
   }

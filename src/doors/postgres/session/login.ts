@@ -43,7 +43,7 @@ import {
 } from '../errors.ts';
 import type { DatabaseGateway } from '../groups/database-gateway.ts';
 import type { GroupGateway } from '../groups/group-gateway.ts';
-import type { PoolKind, PoolMode } from '../pool/kinds.ts';
+import type { PoolKind } from '../pool/kinds.ts';
 import { Client, StartupCode } from '../protocol/codes.ts';
 import {
   ANSWER_PLAIN,
@@ -490,7 +490,7 @@ export class Login {
     const known = SessionSettings.of(settings);
     const pool = this.#host.poolOf(this.#kind, database, user, SessionSettings.of(atStart));
     pool.admit(admission);
-    this.#welcome = new Welcome(database, pool, known, modeOf(own.get('folkmoot.pool_mode')), (welcomed) => {
+    this.#welcome = new Welcome(database, pool, known, own.mode, (welcomed) => {
       if (Buffer.isBuffer(welcomed)) {
         this.#refuseWith(Buffer.concat([...words, welcomed]));
         return;
@@ -503,7 +503,7 @@ export class Login {
         processId: this.#host.nextProcessId(),
         key: randomBytes(this.#minor >= 2 ? LONG_KEY_BYTES : KEY_BYTES),
         settings: known,
-        causalReads: flagOf(own.get('folkmoot.causal_reads')),
+        causalReads: own.causalReads,
       });
     });
     this.#welcome.begin();
@@ -545,12 +545,4 @@ export class Login {
     this.#host.lobby.leave(this);
     this.#host.loginEnded(this);
   }
-}
-
-function modeOf(text: string | undefined): PoolMode | null {
-  return text === 'session' || text === 'transaction' ? text : null;
-}
-
-function flagOf(text: string | undefined): boolean | null {
-  return text === undefined ? null : /^(on|true|yes|1)$/i.test(text);
 }

@@ -3,6 +3,7 @@
  * and ends what it must end.
  */
 import { SHARED_SETTINGS } from '../../../postgres-rules/settings.ts';
+import { POOL_MODE } from '../sql/own-settings.ts';
 import { OWN_DATABASE, OWN_ROLE } from '../sql/statement-effects.ts';
 
 export const ROLES_ELSEWHERE = 'roles';
@@ -21,6 +22,12 @@ export function refusal(what: string, managed: ReadonlySet<string>): string {
         '55006',
         'the role postgres has to stay a superuser that may log in',
         'The nodes themselves log in as postgres. Give it another password instead.',
+      );
+    case POOL_MODE:
+      return raise(
+        '22023',
+        `invalid value for parameter "${POOL_MODE}"`,
+        'Give session or transaction, for a role or a database.',
       );
     case ROLES_ELSEWHERE:
       return raise(

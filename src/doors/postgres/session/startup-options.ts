@@ -1,7 +1,9 @@
 /** What a client says of itself in its first message (PostgreSQL documentation, "Start-up"). */
 import { truncatedName } from '../../../postgres-rules/names.ts';
-import type { Failure } from '../errors.ts';
+import { badOwnSetting, type Failure, unknownOwnSetting } from '../errors.ts';
+import type { PoolMode } from '../pool/kinds.ts';
 import { isLowerLevel, SYNCHRONOUS_COMMIT } from '../sql/commit-level.ts';
+import { CAUSAL_READS, flagOf, modeOf, OWN_PREFIX, POOL_LIMITS, POOL_MODE } from '../sql/own-settings.ts';
 import { readCommandLine } from './command-line.ts';
 
 export interface StartupOptions {
@@ -9,16 +11,14 @@ export interface StartupOptions {
   readonly database: string;
   /** Settings, those of `options` included; names in lower case. */
   readonly settings: ReadonlyMap<string, string>;
-  /** Settings of the gateway: `folkmoot.pool_mode` and the like. */
-  readonly own: ReadonlyMap<string, string>;
+  /** The gateway's own settings; null for what the role or database says. */
+  readonly own: { readonly mode: PoolMode | null; readonly causalReads: boolean | null };
   /** Options of the protocol (`_pq_.`), of which none is known. */
   readonly protocolOptions: readonly string[];
   readonly replication: 'none' | 'logical' | 'physical';
-  /** What is wrong with `options`. */
+  /** What is wrong with `options`, or with a setting of the gateway. */
   readonly failure: Failure | null;
 }
-
-const OWN_PREFIX = 'folkmoot.';
 
 /** Null when it is cut off. `body`: what follows the version. */
 export function readStartup(body: Buffer): StartupOptions | null {
@@ -53,7 +53,16 @@ export function readStartup(body: Buffer): StartupOptions | null {
   for (const [name, value] of named) set(name, value);
   if (isLowerLevel(settings.get(SYNCHRONOUS_COMMIT) ?? '')) settings.set(SYNCHRONOUS_COMMIT, 'on');
   database = truncatedName(database === '' ? user : database);
-  return { user, database, settings, own, protocolOptions, replication, failure };
+  const asked = { mode: modeOf(own.get(POOL_MODE) ?? ''), causalReads: flagOf(own.get(CAUSAL_READS) ?? '') };
+  for (const [name, value] of own) failure ??= objectionTo(name, value);
+  return { user, database, settings, own: asked, protocolOptions, replication, failure };
+}
+
+/** A client that misspells one would get stale reads, or share a backend that it takes for its own. */
+function objectionTo(name: string, value: string): Failure | null {
+  if (name === POOL_MODE) return modeOf(value) === null ? badOwnSetting(name, value, 'session or transaction') : null;
+  if (name === CAUSAL_READS) return flagOf(value) === null ? badOwnSetting(name, value, 'on or off') : null;
+  return POOL_LIMITS.includes(name) ? null : unknownOwnSetting(name);
 }
 
 function replicationOf(value: string): StartupOptions['replication'] {

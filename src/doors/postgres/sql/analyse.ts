@@ -7,6 +7,7 @@ import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT, usedO
 import { databasesNamedIn } from './database-names.ts';
 import { leavesOfDynamicSql, leavesOfRunner } from './dynamic-sql.ts';
 import { localFlagOf } from './local-flag.ts';
+import { CAUSAL_READS, flagOf, modeOf, POOL_MODE } from './own-settings.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
 import { createsTemporary, hasLastingSetConfig, Leaves, possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
@@ -110,7 +111,10 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, fla
       }
       lookAtDatabase(tokens, effects);
       lookAtRole(tokens, effects);
-      if (/^(role|user|database)$/.test(wordAt(tokens, 1)) && tokens.some(isSetOrReset)) effects.renews = true;
+      if (/^(role|user|database)$/.test(wordAt(tokens, 1)) && tokens.some(isSetOrReset)) {
+        effects.renews = true;
+        lookAtDefault(tokens, effects);
+      }
       return;
     case 'declare':
       if (tokens.some((token, index) => isWord(token, 'with') && isWord(tokens[index + 1], 'hold')))
@@ -163,6 +167,7 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   const { name, end } = settingAt(tokens, first);
   if (name === MESSAGE_LEVEL && hidesWarnings(nameAt(tokens, end + 1))) effects.mayLowerCommits = true;
   const isReset = wordAt(tokens, end + 1) === 'default';
+  if (!isReset) noteOwnSetting(name, nameAt(tokens, end + 1), effects);
   if (!isReset && ROLE_SETTINGS.has(name)) effects.switchesRole = true;
   if (tokens.some(namesTemporarySchema)) pin(effects, 'temporary');
   // It outlasts the transaction, and the server does not show it, so it cannot be taken to another connection.
@@ -170,6 +175,20 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   if (isLocal || NOT_SETTINGS.has(name)) return;
   if (isReset && ROLE_SETTINGS.has(name)) effects.settings = true;
   else noteSetting(name, effects);
+}
+
+/** A session gets what is stricter than it had. A wish for less stays without effect. */
+function noteOwnSetting(name: string, value: string, effects: MutableEffects): void {
+  if (name === CAUSAL_READS && flagOf(value) !== false) effects.wantsCausalReads = true;
+  if (name === POOL_MODE && modeOf(value) !== 'transaction') pin(effects, 'setting');
+}
+
+/** ALTER ROLE and ALTER DATABASE ... SET. */
+function lookAtDefault(tokens: readonly Token[], effects: MutableEffects): void {
+  const { name, end } = settingAt(tokens, tokens.findIndex((token) => isWord(token, 'set')) + 1);
+  const value = nameAt(tokens, end + 1);
+  if (name === POOL_MODE && modeOf(value) === null && !/^(?:default|current|)$/.test(value))
+    effects.refused = POOL_MODE;
 }
 
 function namesTemporarySchema(token: Token | undefined): boolean {
@@ -246,6 +265,7 @@ function lookAtSetConfig(tokens: readonly Token[], index: number, effects: Mutab
   if (setting === null || tokens[index + 3]?.value !== ',') effects.mayLowerCommits = true;
   const mayHide = !isLiteral || hidesWarnings(nameAt(tokens, index + 4));
   if (setting === MESSAGE_LEVEL && mayHide) effects.mayLowerCommits = true;
+  noteOwnSetting(setting ?? '', isLiteral ? nameAt(tokens, index + 4) : '', effects);
   if (setting === 'seed') spoil(effects, 'setting');
   if (namesTemporarySchema(tokens[index + 4])) pin(effects, 'temporary');
   const flag = localFlagOf(tokens, index + 1);

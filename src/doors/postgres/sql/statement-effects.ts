@@ -59,6 +59,8 @@ export interface Effects {
   readonly signal: Signal | null;
   /** The call that signals is not all of its statement. */
   readonly usesSignalResult: boolean;
+  /** It turns `folkmoot.causal_reads` on, which then lasts as long as the session. */
+  readonly wantsCausalReads: boolean;
   /** It tells the client `pg_backend_pid()`. */
   readonly showsBackendId: boolean;
   /** It may set up a replication origin. */
@@ -115,6 +117,7 @@ export function noEffects(): MutableEffects {
     revokes: false,
     signal: null,
     usesSignalResult: false,
+    wantsCausalReads: false,
     showsBackendId: false,
     setsOrigin: false,
     spoils: false,
