@@ -8,7 +8,7 @@ const NONE = 'none';
 export const preferZoneCommand: Command = {
   name: 'prefer-zone',
   summary: 'keep leaders and the SQL primary in one zone, or in the best of several',
-  details: `Sets the preferred zone and returns at once. The leaders of all tablets and the PostgreSQL primaries then move to that zone, and return there after a failure. Each move of a primary is a switchover, which empties unlogged tables. For a client in that zone, a write takes one round trip to the nearest other zone, and a read stays within the zone. "folkmoot status" shows the progress.
+  details: `Sets the preferred zone and returns at once. The leaders of all tablets and the PostgreSQL primaries then move to that zone, and return there after a failure. Each move of a primary is a switchover, which waits while an unlogged table has contents. For a client in that zone, a write takes one round trip to the nearest other zone, and a read stays within the zone. "folkmoot status" shows the progress.
 
 Further zones take over in the order given, so a zone that is not named leads only when no named one can. They need cluster version 6.
 

@@ -84,15 +84,6 @@ describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`
     },
   );
 
-  test('session pooling is given however it is asked for, and no misspelt mode is stored', async () => {
-    const [spelled, later] = [await open({ 'folkmoot.pool_mode': 'Session' }), await open()];
-    await later.ask(ask("SET folkmoot.pool_mode = 'session'"));
-    const backends = [await spelled.value('SELECT pg_backend_pid()'), await later.value('SELECT pg_backend_pid()')];
-    const other = await open();
-    expect(backends).not.toContain(await other.value('SELECT pg_backend_pid()'));
-    expect(await other.ask(ask("ALTER ROLE postgres SET folkmoot.pool_mode = 'sesion'"))).toBe('E22023 Z');
-  });
-
   test("open sessions get the servers' new idle_session_timeout", async () => {
     const [client, primary] = [await open(), servers.servers[0] as RealServer];
     await client.value('SELECT 1');
@@ -203,6 +194,15 @@ describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`
       await other?.ask(ask('ROLLBACK'));
     }
     expect(door.statistics.pinned.setting).toBe(0);
+  });
+
+  test('session pooling is given however it is asked for, and no misspelt mode is stored', async () => {
+    const [spelled, later] = [await open({ 'folkmoot.pool_mode': 'Session' }), await open()];
+    await later.ask(ask("SET folkmoot.pool_mode = 'session'"));
+    const backends = [await spelled.value('SELECT pg_backend_pid()'), await later.value('SELECT pg_backend_pid()')];
+    const other = await open();
+    expect(backends).not.toContain(await other.value('SELECT pg_backend_pid()'));
+    expect(await other.ask(ask("ALTER ROLE postgres SET folkmoot.pool_mode = 'sesion'"))).toBe('E22023 Z');
   });
 
   test('an empty setting is one, too, and is not left to the next session', async () => {
