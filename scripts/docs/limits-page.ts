@@ -99,6 +99,11 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ],
     ['a reply', '2 GiB, or 1 GiB from another node'],
     ['a collection that one command copies as a whole', bytes(COPY_BYTES_MAX)],
+    [
+      'the elements that one command holds in memory, as SORT, DUMP, COPY or SUNION do',
+      'a sixth of the memory budget, and a third of the heap',
+      '`ERR the command would hold more elements in memory`, and nothing is executed.',
+    ],
     ['a negative count of SRANDMEMBER, HRANDFIELD or ZRANDMEMBER', '-10,000,000'],
     ['the latest expiry time', 'the year 287396'],
     ['connections of a node', '10,000 (`maxclients`)', '`ERR max number of clients reached`'],

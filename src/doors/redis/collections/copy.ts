@@ -13,12 +13,17 @@ const CHUNK_ENTRIES = threshold('redis.copiedEntries', 1_000);
 /** What an entry adds to the bytes that a collection counts: key, counters of the index. */
 const ENTRY_BYTES = 64;
 
-/** Throws when a collection of this size cannot be written by one command. */
-export function assertFitsOneCommand(count: number, bytes: number): void {
+/** Throws when a collection of so many entries and bytes cannot be written by this operation. */
+export function assertCanWrite(keyspace: Keyspace, entries: number, bytes: number): void {
+  assertFitsOneCommand(entries, bytes);
+  keyspace.written.write(entries, bytes);
+}
+
+function assertFitsOneCommand(count: number, bytes: number): void {
   if (bytes + count * ENTRY_BYTES > COPY_BYTES_MAX) throw replyError(ErrorText.tooLargeToCopy);
 }
 
-/** The same for a value with elements outside. A string has a limit of its own, and always fits. */
+/** Throws unless a value with elements outside fits into one log entry. A string has a limit of its own, and always fits. */
 export function assertCanBeCopied(value: Buffer): void {
   const { count, bytes } = readLargeHead(value);
   if (typeOf(value) !== ValueType.string) assertFitsOneCommand(count, bytes);
@@ -29,9 +34,11 @@ export function copyElements(keyspace: Keyspace, slot: number, value: Buffer): B
   assertCanBeCopied(value);
   const { transaction } = keyspace;
   const from = elementPrefix(slot, collectionIdOf(value));
+  const end = afterPrefix(from);
+  if (typeOf(value) !== ValueType.string)
+    keyspace.written.write(transaction.count(from, end), readLargeHead(value).bytes);
   const id = keyspace.newCollectionId(slot);
   const to = elementPrefix(slot, id);
-  const end = afterPrefix(from);
   let lo = from;
   for (let more = true; more;) {
     // A visitor must not write, so entries are read and written in turns.

@@ -7,11 +7,13 @@
  *  2. The index hears of each page as soon as it is written, since it reads the pages when it splits a block.
  *  3. With packed pages, all positions lie between `next.front` and `next.back`.
  */
+
 import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
 import type { LargePart } from './collection.ts';
 import { Order, OrderEnd } from './element-keys.ts';
+import type { Gathering } from './gathering.ts';
 import { addBytes, countKept, estimateKept, recount, subtractRange } from './list-bytes.ts';
 import { cutIntoPages, elementsOf, type NextPositions, PACKED, type PageFormat, SINGLE } from './list-pages.ts';
 import type { Slice } from './packed-elements.ts';
@@ -220,7 +222,7 @@ export class ListBody {
   }
 
   /** Removes the elements that `visit` named. Pages are not joined: at worst each is left with one element. */
-  removeAll(references: readonly string[]): void {
+  removeAll(references: readonly string[], written: Gathering): void {
     const placesByPosition = new Map<string, number[]>();
     for (const reference of references) {
       const position = reference.slice(0, -1);
@@ -230,7 +232,12 @@ export class ListBody {
     for (const [position, places] of placesByPosition) {
       this.#edit(position, (elements) => {
         hasEmptied ||= places.length === elements.length;
-        return elements.filter((_, place) => !places.includes(place));
+        const kept = elements.filter((_, place) => !places.includes(place));
+        written.write(
+          1,
+          kept.reduce((sum, { length }) => sum + length, 0),
+        );
+        return kept;
       });
     }
     if (hasEmptied) this.#tightenBounds();

@@ -223,7 +223,10 @@ export class RedisList extends Collection {
       this.packed.remove(at);
       if (at < backStart) this.#frontCount -= 1;
     }
-    this.#body?.removeAll(references.filter((each) => typeof each === 'string'));
+    this.#body?.removeAll(
+      references.filter((each) => typeof each === 'string'),
+      this.keyspace.written,
+    );
     this.#noteShrinkage();
   }
 

@@ -7,6 +7,7 @@ import { ValueType } from '../keys/value.ts';
 import { parseInteger } from '../protocol/request.ts';
 import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
 import { memberSuffix, Order } from './element-keys.ts';
+import { assertCanHold } from './gathering.ts';
 import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';
 import { NOT_FOUND } from './packed-elements.ts';
 import { Encoding, packedTextBytes } from './payload.ts';
@@ -46,6 +47,7 @@ export class RedisSet extends Collection {
 
   members(): string[] {
     if (this.large === undefined) return this.packed.texts();
+    assertCanHold(this);
     const list: string[] = [];
     this.visit((member) => list.push(member) > 0);
     return list;

@@ -221,6 +221,8 @@ export class RedisSortedSet extends Collection {
     }
     const kept = this.count - (to - from);
     if (this.defers(large, Math.min(kept, to - from), SINGLE_DELETES_MAX.value) && cutRanks(large, from, to)) return;
+    const changed = this.isCheaperAnew(kept) ? kept : to - from;
+    this.keyspace.written.write(2 * changed, (large.bytes * changed) / large.count);
     const gone: ScoredMember[] = [];
     const collect = (list: ScoredMember[]) => (member: string, score: number) => list.push({ member, score }) > 0;
     if (this.isCheaperAnew(kept)) {

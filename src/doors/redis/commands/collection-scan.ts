@@ -2,7 +2,9 @@
  * HSCAN, SSCAN and ZSCAN. A small collection is returned whole. In a large one the cursor is the hash of the next element
  * (collections/element-keys.ts): an element that is there throughout is returned whatever else is written in between.
  */
+
 import { HASH_RANGE } from '../collections/element-keys.ts';
+import { GatheredTexts } from '../collections/gathering.ts';
 import { findHash, findSet, findSortedSet } from '../collections/open.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { globMatches } from '../keys/glob.ts';
@@ -57,7 +59,7 @@ function parseOptions(context: CommandContext, noValuesWord?: string): ScanOptio
 }
 
 /** Replies with the cursor and the elements. */
-function answer(context: CommandContext, cursor: number, found: readonly string[]): void {
+function answer(context: CommandContext, cursor: number, { texts: found }: GatheredTexts): void {
   const { reply } = context;
   reply.array(2);
   reply.text(String(cursor));
@@ -85,7 +87,7 @@ export const hscan = {
     const hash = findHash(context, context.slot, context.key(1));
     // Options of a key that is not there are not looked at, as in Redis.
     const options = hash === undefined ? NO_OPTIONS : parseOptions(context, 'NOVALUES');
-    const found: string[] = [];
+    const found = new GatheredTexts();
     let next = 0;
     if (hash !== undefined) {
       const take = (field: string, buffer: Buffer, start: number, end: number): void => {
@@ -117,7 +119,7 @@ export const sscan = {
     const set = findSet(context, context.slot, context.key(1));
     // Options of a key that is not there are not looked at, as in Redis.
     const options = set === undefined ? NO_OPTIONS : parseOptions(context);
-    const found: string[] = [];
+    const found = new GatheredTexts();
     let next = 0;
     if (set !== undefined) {
       const take = (member: string): boolean => {
@@ -142,7 +144,7 @@ export const zscan = {
     const set = findSortedSet(context, context.slot, context.key(1));
     // Options of a key that is not there are not looked at, as in Redis.
     const options = set === undefined ? NO_OPTIONS : parseOptions(context, 'NOSCORES');
-    const found: string[] = [];
+    const found = new GatheredTexts();
     let next = 0;
     if (set !== undefined) {
       const take = (member: string, score: number): boolean => {

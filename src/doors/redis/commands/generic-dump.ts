@@ -1,6 +1,7 @@
 /** DUMP and RESTORE, in Redis's own format (rdb/value.ts). */
 
 import { assertCanBeCopied } from '../collections/copy.ts';
+import { Gathering } from '../collections/gathering.ts';
 import {
   findHash,
   findList,
@@ -11,6 +12,7 @@ import {
   newSet,
   newSortedSet,
 } from '../collections/open.ts';
+import { readLargeHead } from '../collections/payload.ts';
 import { FREQUENCY_NEW } from '../eviction/access-table.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { parseJson } from '../json/json-parser.ts';
@@ -29,8 +31,13 @@ import { putDocument, textOf } from './json-document.ts';
 /** The whole value at a key that is there. */
 export function readValue(context: CommandContext, key: string, raw: Buffer): RdbValue {
   const { slot } = context;
-  if (hasFlag(raw, ValueFlag.elementsOutside)) assertCanBeCopied(raw);
   const type = typeOf(raw);
+  if (hasFlag(raw, ValueFlag.elementsOutside) && type !== ValueType.string && type !== ValueType.json) {
+    assertCanBeCopied(raw);
+    const { count, bytes } = readLargeHead(raw);
+    // The bytes are in the elements, and then in the dump.
+    new Gathering().hold(count, 2 * bytes);
+  }
   if (type === ValueType.hash) {
     const fields = new Map<string, { value: string; expire_ms: number }>();
     findHash(context, slot, key)?.visit((field, { buffer, start, end }, expire_ms) => {
@@ -112,11 +119,36 @@ function parseOptions(context: CommandContext): RestoreOptions {
   return options;
 }
 
+/** Throws if its elements do not fit into memory: a few bytes of a dump can stand for one. */
+export function gatherDump(bytes: Buffer): RdbValue {
+  return readDump(bytes, new Gathering());
+}
+
+/** How many entries and bytes the value takes in the store. A list has a page for many elements. */
+function storedSize(value: Exclude<RdbValue, { type: 'string' | 'json' }>): [entries: number, bytes: number] {
+  const sum = (sizes: Iterable<number>): number => Iterator.from(sizes).reduce((total, size) => total + size, 0);
+  const lengths = (texts: Iterable<string>): number => sum(Iterator.from(texts).map(({ length }) => length));
+  switch (value.type) {
+    case 'list':
+      return [0, lengths(value.elements)];
+    case 'set':
+      return [value.members.size, lengths(value.members)];
+    case 'hash':
+      return [value.fields.size, sum(value.fields.entries().map(([field, { value }]) => field.length + value.length))];
+    case 'sortedSet':
+      return [2 * value.entries.length, 2 * lengths(value.entries.values().map(({ member }) => member))];
+    case 'stream': {
+      const pending = sum(value.groups.flatMap(({ consumers }) => consumers.map(({ pending }) => pending.length)));
+      return [value.entries.length + 2 * pending, sum(value.entries.values().map(({ fields }) => lengths(fields)))];
+    }
+  }
+}
+
 function parseDump(context: CommandContext): RdbValue {
   const bytes = context.request.bytes(3);
   if (!isDump(bytes)) throw replyError('ERR DUMP payload version or checksum are wrong');
   try {
-    return readDump(bytes);
+    return gatherDump(bytes);
   } catch (error) {
     if (error instanceof RdbError) throw replyError('ERR Bad data format');
     throw error;
@@ -132,6 +164,7 @@ export function writeValue(context: CommandContext, key: string, value: RdbValue
     putDocument(context, key, parseJson(textOf(value.text)), expire_ms);
     return;
   }
+  context.keyspace.written.write(...storedSize(value));
   const collection = build(context, key, value);
   collection.expire_ms = expire_ms;
   collection.save();

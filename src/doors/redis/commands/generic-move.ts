@@ -13,11 +13,11 @@ import { Constant } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { arrayElements, bulkPayload, errorText, integerValue } from '../protocol/resp-reader.ts';
 import { slotOf } from '../protocol/slot.ts';
-import { readDump, writeDump } from '../rdb/value.ts';
+import { writeDump } from '../rdb/value.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import { RedisStream } from '../streams/stream.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
-import { readValue, writeValue } from './generic-dump.ts';
+import { gatherDump, readValue, writeValue } from './generic-dump.ts';
 import { changesAll } from './scripting.ts';
 
 const ATTEMPTS_MAX = 8;
@@ -182,7 +182,7 @@ export const importStep = {
     const mode = request.string(2);
     if (mode !== 'MOVE') context.requireMemory();
     const isFree = mode === 'REPLACE' || keyspace.find(slot, key) === undefined;
-    if (isFree) writeValue(context, key, readDump(request.bytes(4)), context.number(3));
+    if (isFree) writeValue(context, key, gatherDump(request.bytes(4)), context.number(3));
     const value = isFree ? keyspace.findStored(slot, key) : undefined;
     if (value === undefined) reply.null();
     else reply.text(stateOf(context, key, value));

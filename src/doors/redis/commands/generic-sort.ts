@@ -1,6 +1,10 @@
 /** SORT and SORT_RO. */
 
+import { assertCanHold, Gathering, TEXT_BYTES } from '../collections/gathering.ts';
+import type { RedisList } from '../collections/list.ts';
 import { findHash, findList, findSet, findSortedSet, newList } from '../collections/open.ts';
+import { RedisSet } from '../collections/set.ts';
+import { RedisSortedSet } from '../collections/sorted-set.ts';
 import { type CommandContext, ELEMENT_BYTES_MAX } from '../execution/context.ts';
 import { isDatabaseSlot } from '../keys/databases.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
@@ -95,30 +99,69 @@ function lookUp(context: CommandContext, pattern: string, element: string): stri
   return bytesOf(context, value).latin1Slice();
 }
 
-/** The elements of a list, set or sorted set, and what they are ordered by when nothing sorts them. */
-function elementsOf(context: CommandContext, key: string): { elements: string[]; type: number } {
+/** A list, set or sorted set. */
+interface Source {
+  readonly count: number;
+  readonly bytes: number;
+  readonly isSet: boolean;
+  /** The elements from <= place < to, of which there is at least one, in its own order or the reverse. A set has only its own. */
+  slice(from: number, to: number, reverse: boolean): string[];
+}
+
+function findSource(context: CommandContext, key: string): Source | undefined {
   const { keyspace, slot } = context;
   const value = keyspace.find(slot, key);
-  let elements: string[] = [];
-  if (value === undefined) return { elements, type: ValueType.list };
+  if (value === undefined) return undefined;
   const type = typeOf(value);
-  if (type === ValueType.list) {
-    findList(context, slot, key)?.visit(0, false, (buffer, start, end) => {
-      return elements.push(buffer.latin1Slice(start, end)) > 0;
-    });
-  } else if (type === ValueType.set) elements = findSet(context, slot, key)?.members() ?? [];
-  else if (type === ValueType.sortedSet) {
-    const set = findSortedSet(context, slot, key);
-    set?.visitRanks(0, set.count, false, (member) => elements.push(member) > 0);
-  } else throw replyError(ErrorText.wrongType);
-  return { elements, type };
+  const find = type === ValueType.set ? findSet : type === ValueType.sortedSet ? findSortedSet : findList;
+  const collection = find(context, slot, key) as RedisSet | RedisSortedSet | RedisList;
+  const { count, bytes } = collection;
+  const slice = (from: number, to: number, reverse: boolean): string[] => {
+    const elements: string[] = [];
+    const take = (element: string): boolean => elements.push(element) < to - from;
+    let skipped = 0;
+    if (collection instanceof RedisSet) collection.visit((member) => skipped++ < from || take(member));
+    else if (collection instanceof RedisSortedSet)
+      collection.visitRanks(reverse ? count - to : from, reverse ? count - from : to, reverse, take);
+    else
+      collection.visit(reverse ? count - 1 - from : from, reverse, (buffer, start, end) =>
+        take(buffer.latin1Slice(start, end)),
+      );
+    return elements;
+  };
+  return { count, bytes, isSet: collection instanceof RedisSet, slice };
+}
+
+/** The elements that LIMIT chooses, in their order. */
+function choose(context: CommandContext, source: Source, options: SortOptions): string[] {
+  const from = Math.min(source.count, Math.max(0, options.offset));
+  const to = options.count < 0 ? source.count : Math.min(source.count, from + options.count);
+  // A pattern without a star sorts nothing: the order is the collection's own. A set that is stored has to be sorted.
+  const given = options.by !== undefined && !options.by.includes('*');
+  if (given && !(source.isSet && options.target !== undefined)) {
+    assertCanHold(source, to - from);
+    return from < to ? source.slice(from, to, options.descending) : [];
+  }
+  const gathering = new Gathering();
+  gathering.hold(source.count, source.bytes);
+  const elements = source.slice(0, source.count, false);
+  return sorted(context, elements, given ? { ...options, by: undefined, alpha: true } : options, gathering).slice(
+    from,
+    to,
+  );
 }
 
 /** Sorts by number or by bytes of the weight; equal ones by the element's bytes, as Redis does. */
-function sorted(context: CommandContext, elements: readonly string[], options: SortOptions): string[] {
+function sorted(
+  context: CommandContext,
+  elements: readonly string[],
+  options: SortOptions,
+  gathering: Gathering,
+): string[] {
   const { by, alpha, descending } = options;
   const weights = elements.map((element) => {
     const text = by === undefined ? element : lookUp(context, by, element);
+    if (alpha && by !== undefined) gathering.hold(0, TEXT_BYTES + (text?.length ?? 0));
     if (alpha) return { element, text, number: 0 };
     const number = text === undefined ? 0 : parseLooseFloat(text);
     if (number === undefined) throw replyError("ERR One or more scores can't be converted into double");
@@ -147,19 +190,16 @@ function runSort(context: CommandContext, storing: boolean): void {
   const { keyspace, reply, slot } = context;
   const options = parse(context, storing);
   const { target, gets } = options;
-  const { elements, type } = elementsOf(context, context.key(1));
-  // A pattern without a star sorts nothing: the order is the collection's own. A set that is stored has to be sorted.
-  const given = options.by !== undefined && !options.by.includes('*');
-  const unsorted = given && !(type === ValueType.set && target !== undefined);
-  let ordered = unsorted
-    ? elements
-    : sorted(context, elements, given ? { ...options, by: undefined, alpha: true } : options);
-  if (unsorted && options.descending && type !== ValueType.set) ordered = [...elements].reverse();
-  const start = Math.max(0, options.offset);
-  const end = options.count < 0 ? ordered.length : Math.min(ordered.length, start + options.count);
-  const chosen = ordered.slice(Math.min(start, ordered.length), Math.max(start, end));
+  const source = findSource(context, context.key(1));
+  const chosen = source === undefined ? [] : choose(context, source, options);
+  const gathering = new Gathering();
+  const get = (pattern: string, element: string): string | undefined => {
+    const text = lookUp(context, pattern, element);
+    gathering.hold(0, TEXT_BYTES + (text?.length ?? 0));
+    return text;
+  };
   const output: (string | undefined)[] =
-    gets.length === 0 ? chosen : chosen.flatMap((element) => gets.map((pattern) => lookUp(context, pattern, element)));
+    gets.length === 0 ? chosen : chosen.flatMap((element) => gets.map((pattern) => get(pattern, element)));
   if (target === undefined) {
     reply.array(output.length);
     for (const text of output) {
@@ -170,6 +210,10 @@ function runSort(context: CommandContext, storing: boolean): void {
   }
   if (output.length === 0) keyspace.remove(slot, target);
   else {
+    keyspace.written.write(
+      0,
+      output.reduce((sum, text) => sum + 1 + (text?.length ?? 0), 0),
+    );
     const list = newList(context, slot, target);
     list.replace(output.map((text) => text ?? ''));
     list.save();

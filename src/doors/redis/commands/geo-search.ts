@@ -1,4 +1,6 @@
 /** Searching sorted sets by position: GEOSEARCH, GEOSEARCHSTORE, and the older GEORADIUS commands. */
+import { assertCanWrite } from '../collections/copy.ts';
+import { Gathering } from '../collections/gathering.ts';
 import { findSortedSet, newSortedSet } from '../collections/open.ts';
 import type { RedisSortedSet } from '../collections/sorted-set.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -24,14 +26,17 @@ interface Found {
 /** Members inside the shape, in the order of its cells. With ANY no more than asked for. */
 function findMembers(sortedSet: RedisSortedSet, { shape, any, count }: GeoSearch): Found[] {
   const found: Found[] = [];
+  const gathering = new Gathering();
   const wanted = any ? count : Number.POSITIVE_INFINITY;
   for (const { start, end } of coveringRanges(shape)) {
     const first = sortedSet.rankOfScore(start, false);
     sortedSet.visitRanks(first, sortedSet.rankOfScore(end, false), false, (member, score) => {
       const position = positionOf(score);
       const distance = distanceWithin(shape, position);
-      if (distance !== undefined) found.push({ member, score, position, distance_m: distance });
-      return found.length < wanted;
+      if (distance === undefined) return true;
+      // With its position.
+      gathering.hold(2, member.length);
+      return found.push({ member, score, position, distance_m: distance }) < wanted;
     });
     if (found.length >= wanted) break;
   }
@@ -64,6 +69,11 @@ function storeFound(context: CommandContext, found: readonly Found[], search: Ge
   const key = context.key(search.storeIndex);
   if (found.length === 0) keyspace.remove(slot, key);
   else {
+    assertCanWrite(
+      keyspace,
+      2 * found.length,
+      found.reduce((sum, { member }) => sum + 2 * member.length, 0),
+    );
     const target = newSortedSet(context, slot, key);
     target.replace(
       found.map(({ member, score, distance_m }) => ({

@@ -1,5 +1,6 @@
 /** HRANDFIELD. */
 
+import { assertCanHold } from '../collections/gathering.ts';
 import type { RedisHash } from '../collections/hash.ts';
 import { findHash } from '../collections/open.ts';
 import type { Slice } from '../collections/packed-elements.ts';
@@ -24,6 +25,7 @@ function pickDistinct(context: CommandContext, hash: RedisHash, count: number): 
   const size = hash.count;
   const wanted = Math.min(count, size);
   if (wanted * 4 < size && hash.picksDirectly(wanted, size)) {
+    assertCanHold(hash, wanted);
     const picked = new Map<string, Picked>();
     while (picked.size < wanted) {
       const one = hash.pick((bound) => context.draw(bound)) as Picked;
@@ -37,6 +39,7 @@ function pickDistinct(context: CommandContext, hash: RedisHash, count: number): 
 }
 
 function allFields(hash: RedisHash): Picked[] {
+  assertCanHold(hash);
   const all: Picked[] = [];
   hash.visit((field, value) => all.push({ field, value }) > 0);
   return all;

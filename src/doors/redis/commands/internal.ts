@@ -4,6 +4,7 @@
  */
 
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
+import { GatheredTexts } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { queuedRequests } from '../execution/named-keys.ts';
 import { EXPIRED_PASSED_MAX, parseCursor, scanDatabase, scanRange } from '../execution/scan.ts';
@@ -208,10 +209,11 @@ export const keysStep = {
 
 export function listKeys(context: CommandContext, slots: Iterable<number>, pattern: string, limit: number): void {
   const all = pattern === '*';
-  const found: string[] = [];
+  const gathered = new GatheredTexts();
+  const found = gathered.texts;
   for (const slot of slots) {
     context.keyspace.scanSlot(slot, (key) => {
-      if (all || globMatches(pattern, key)) found.push(key);
+      if (all || globMatches(pattern, key)) gathered.push(key);
       return found.length < limit;
     });
     if (found.length >= limit) break;
@@ -347,14 +349,6 @@ export const slotKeysStep = {
   run(context: CommandContext): void {
     const { first } = slotArguments(context);
     const limit = Number(context.request.string(3));
-    const keys: string[] = [];
-    if (limit > 0) {
-      context.keyspace.scanSlot(first, (key) => {
-        keys.push(key);
-        return keys.length < limit;
-      });
-    }
-    context.reply.array(keys.length);
-    for (const key of keys) context.reply.text(key);
+    listKeys(context, limit > 0 ? [first] : [], '*', limit);
   },
 } as const satisfies CommandSpec;

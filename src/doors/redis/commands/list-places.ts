@@ -1,10 +1,14 @@
 /** Lists: elements by their place, and by what they are. */
+import { Gathering } from '../collections/gathering.ts';
 import type { RedisList } from '../collections/list.ts';
 import { findList } from '../collections/open.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
+
+/** A number in an array that grows. */
+const PLACE_BYTES = 24;
 
 const shared = { group: 'list', categories: ['list'] } as const;
 
@@ -152,13 +156,15 @@ export const lrem = {
     const sought = context.request.bytes(3);
     const limit = count === 0 ? Number.POSITIVE_INFINITY : Math.abs(count);
     const gone: (string | number)[] = [];
+    const gathering = new Gathering();
     list?.visit(count < 0 ? list.count - 1 : 0, count < 0, (buffer, start, end, reference) => {
-      if (isElement(sought, buffer, start, end)) gone.push(reference);
-      return gone.length < limit;
+      if (!isElement(sought, buffer, start, end)) return true;
+      gathering.hold(1);
+      return gone.push(reference) < limit;
     });
-    if (gone.length > 0) {
-      list?.removeAll(gone);
-      list?.save();
+    if (list !== undefined && gone.length > 0) {
+      list.removeAll(gone);
+      list.save();
     }
     context.reply.integer(gone.length);
   },
@@ -244,12 +250,16 @@ export const lpos = {
     const wanted = count === undefined ? 1 : count === 0 ? Number.POSITIVE_INFINITY : count;
     const size = list?.count ?? 0;
     const places: number[] = [];
+    const gathering = new Gathering();
     let skipped = 1;
     let looked = 0;
     list?.visit(reverse ? size - 1 : 0, reverse, (buffer, start, end) => {
       if (isElement(sought, buffer, start, end)) {
         if (skipped < Math.abs(rank)) skipped += 1;
-        else places.push(reverse ? size - 1 - looked : looked);
+        else {
+          gathering.hold(0, PLACE_BYTES);
+          places.push(reverse ? size - 1 - looked : looked);
+        }
       }
       looked += 1;
       return places.length < wanted && looked !== lookedAt_max;

@@ -1,4 +1,5 @@
 /** How SRANDMEMBER, HRANDFIELD, ZRANDMEMBER and SPOP draw. */
+import { Gathering } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 
@@ -20,6 +21,7 @@ export function randomCount(context: CommandContext, index: number, pairs: boole
 
 /** `count` different numbers from 0 to size - 1, in random order. */
 export function distinctRanks(context: CommandContext, size: number, count: number): number[] {
+  new Gathering().hold(count);
   // Few of many: drawn again when drawn already. Many: a shuffle, cut off when there are enough.
   if (count * 4 < size) {
     const drawn = new Set<number>();

@@ -1,5 +1,7 @@
 /** Sets: union, intersection and difference. */
-import { assertFitsOneCommand } from '../collections/copy.ts';
+
+import { assertCanWrite } from '../collections/copy.ts';
+import { Gathering } from '../collections/gathering.ts';
 import { findSet, newSet } from '../collections/open.ts';
 import type { RedisSet } from '../collections/set.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -9,6 +11,18 @@ import { allKeys, type CommandSpec, countedKeys, oneKey } from '../table/command
 /** Works out members; stops at `limit` of them where that saves work. */
 type Operation = (sets: readonly (RedisSet | undefined)[], limit: number) => Set<string>;
 
+/** A result may be far smaller than its sets, so it is measured as it grows. */
+class Members extends Set<string> {
+  readonly #gathering = new Gathering();
+
+  override add(member: string): this {
+    const { size } = this;
+    super.add(member);
+    if (this.size > size) this.#gathering.hold(1, member.length);
+    return this;
+  }
+}
+
 function findSets(context: CommandContext, first: number, end: number): (RedisSet | undefined)[] {
   const sets: (RedisSet | undefined)[] = [];
   for (let index = first; index < end; index += 1) sets.push(findSet(context, context.slot, context.key(index)));
@@ -16,7 +30,7 @@ function findSets(context: CommandContext, first: number, end: number): (RedisSe
 }
 
 export const intersect: Operation = (sets, limit) => {
-  const found = new Set<string>();
+  const found = new Members();
   const all = sets.filter((set) => set !== undefined);
   if (all.length < sets.length) return found;
   // The smallest is walked through, the others are asked.
@@ -29,13 +43,13 @@ export const intersect: Operation = (sets, limit) => {
 };
 
 export const unite: Operation = (sets) => {
-  const found = new Set<string>();
+  const found = new Members();
   for (const set of sets) set?.visit((member) => found.add(member) !== undefined);
   return found;
 };
 
 export const subtract: Operation = ([first, ...others]) => {
-  const found = new Set<string>();
+  const found = new Members();
   first?.visit((member) => {
     if (!others.some((other) => other?.has(member) === true)) found.add(member);
     return true;
@@ -58,7 +72,7 @@ function store(context: CommandContext, operation: Operation): void {
     const set = newSet(context, slot, target);
     let bytes = 0;
     for (const member of members) bytes += member.length;
-    assertFitsOneCommand(members.size, bytes);
+    assertCanWrite(keyspace, members.size, bytes);
     set.replace(members);
     set.save();
   }

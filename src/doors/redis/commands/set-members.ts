@@ -190,6 +190,8 @@ function popMany(context: CommandContext, set: RedisSet, count: number): void {
     keyspace.remove(slot, set.key);
     return;
   }
+  const changed = Math.min(count, set.count - count);
+  keyspace.written.write(changed, (set.bytes * changed) / set.count);
   const ranks = distinctRanks(context, set.count, count);
   if (set.isLarge && count * 2 < set.count) {
     const members = ranks.map((rank) => set.at(rank));

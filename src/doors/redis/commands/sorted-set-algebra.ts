@@ -1,4 +1,5 @@
 /** Sorted sets: union, intersection and difference, of sorted sets and of sets, whose members all have the score 1. */
+import { Gathering } from '../collections/gathering.ts';
 import { findSet, findSortedSet } from '../collections/open.ts';
 import { compare, type ScoredMember } from '../collections/sorted-set.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -131,10 +132,13 @@ function bySize(sources: readonly Source[]): Source[] {
 
 function unite(sources: readonly Source[], aggregate: Aggregate): ScoredMember[] {
   const scores = new Map<string, number>();
+  const gathering = new Gathering();
   for (const source of bySize(sources)) {
     source.visit((member, raw) => {
       const score = noNan(source.weight * raw);
       const before = scores.get(member);
+      // It is in the table, and then in the result.
+      if (before === undefined) gathering.hold(2, member.length);
       scores.set(member, before === undefined ? score : aggregate(before, score));
       return true;
     });
@@ -145,6 +149,7 @@ function unite(sources: readonly Source[], aggregate: Aggregate): ScoredMember[]
 function intersect(sources: readonly Source[], aggregate: Aggregate, limit: number): ScoredMember[] {
   const [smallest, ...others] = bySize(sources);
   const found: ScoredMember[] = [];
+  const gathering = new Gathering();
   smallest?.visit((member, raw) => {
     let score = noNan(smallest.weight * raw);
     for (const other of others) {
@@ -152,6 +157,7 @@ function intersect(sources: readonly Source[], aggregate: Aggregate, limit: numb
       if (its === undefined) return true;
       score = aggregate(score, noNan(other.weight * its));
     }
+    gathering.hold(1, member.length);
     return found.push({ member, score }) < limit;
   });
   return found.sort(compare);
@@ -159,8 +165,11 @@ function intersect(sources: readonly Source[], aggregate: Aggregate, limit: numb
 
 function subtract([first, ...others]: readonly Source[]): ScoredMember[] {
   const found: ScoredMember[] = [];
+  const gathering = new Gathering();
   first?.visit((member, score) => {
-    if (others.every((other) => other.score(member) === undefined)) found.push({ member, score });
+    if (others.some((other) => other.score(member) !== undefined)) return true;
+    gathering.hold(1, member.length);
+    found.push({ member, score });
     return true;
   });
   return found.sort(compare);

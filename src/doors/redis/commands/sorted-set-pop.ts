@@ -1,4 +1,5 @@
 /** ZPOPMIN, ZPOPMAX, ZMPOP and ZRANDMEMBER. */
+import { assertCanHold } from '../collections/gathering.ts';
 import { findSortedSet } from '../collections/open.ts';
 import type { RedisSortedSet, ScoredMember } from '../collections/sorted-set.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -19,6 +20,7 @@ export function popMembers(
   const size = set.count;
   const wanted = Math.min(count, size);
   const from = fromEnd ? size - wanted : 0;
+  assertCanHold(set, wanted);
   const popped: ScoredMember[] = [];
   set.visitRanks(from, from + wanted, fromEnd, (member, score) => popped.push({ member, score }) > 0);
   if (wanted === size) context.keyspace.remove(context.slot, set.key);

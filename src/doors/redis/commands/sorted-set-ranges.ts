@@ -1,5 +1,7 @@
 /** ZRANGE and its kind: reading, storing and removing ranges. */
-import { assertFitsOneCommand } from '../collections/copy.ts';
+
+import { assertCanWrite } from '../collections/copy.ts';
+import { assertCanHold } from '../collections/gathering.ts';
 import { findSortedSet, newSortedSet } from '../collections/open.ts';
 import type { ScoredMember } from '../collections/sorted-set.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -132,7 +134,7 @@ export function storeMembers(context: CommandContext, key: string, members: read
   if (members.length === 0) keyspace.remove(slot, key);
   else {
     const bytes = members.reduce((sum, { member }) => sum + member.length * 2, 0);
-    assertFitsOneCommand(members.length * 2, bytes);
+    assertCanWrite(keyspace, members.length * 2, bytes);
     const set = newSortedSet(context, slot, key);
     set.replace(members);
     set.save();
@@ -157,6 +159,7 @@ export const zrangestore = {
     const members: ScoredMember[] = [];
     if (set !== undefined) {
       const { from, to } = rangeOf(set);
+      assertCanHold(set, to - from);
       set.visitRanks(from, to, reverse, (member, score) => members.push({ member, score }) > 0);
     }
     storeMembers(context, target, members);

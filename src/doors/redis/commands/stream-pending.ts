@@ -1,5 +1,6 @@
 /** Streams: entries that were delivered and are not acknowledged yet. */
 
+import { Gathering } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { oneLine, replyError } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
@@ -82,10 +83,13 @@ function selectPending(context: CommandContext): PendingEntry[] {
   const hasOwner = at + 3 < request.count;
   const owner = hasOwner ? group.consumer(context.element(at + 3)) : undefined;
   const found: PendingEntry[] = [];
+  const gathering = new Gathering();
   if (hasOwner && owner === undefined) return found;
   for (const entry of group.walkPending(range, owner)) {
     if (found.length >= count) break;
-    if (idle_ms(context, entry) >= idle_ms_min) found.push(entry);
+    if (idle_ms(context, entry) < idle_ms_min) continue;
+    gathering.hold(1);
+    found.push(entry);
   }
   return found;
 }
@@ -145,6 +149,7 @@ class Claim {
     }
     const isDue = pending === undefined ? this.isForced : idle_ms(this.#context, pending) >= this.#idle_ms_min;
     if (!isDue) return;
+    this.#context.keyspace.written.write(2, value.length);
     const before = pending?.deliveries ?? 1n;
     const counted = this.onlyIds ? before : oneMore(before);
     group.assign(id, consumer, this.delivered_ms, this.deliveries < 0n ? counted : this.deliveries);

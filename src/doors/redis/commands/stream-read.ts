@@ -1,5 +1,7 @@
 /** Streams: ranges, and reading what is new, alone or in a group. */
+
 import { READERS } from '../blocking/wait.ts';
+import { Gathering } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { ValueType } from '../keys/value.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -191,11 +193,16 @@ function claimAndDeliver(
   idle_ms_min: number,
 ): ListedEntry[] {
   const due: PendingEntry[] = [];
+  const gathering = new Gathering();
   for (const entry of group.walkPending(ALL_IDS)) {
     const left_ms = idle_ms_min - idle_ms(context, entry);
-    if (left_ms <= 0) due.push(entry);
-    else read.due_ms = Math.min(read.due_ms, left_ms);
+    if (left_ms > 0) read.due_ms = Math.min(read.due_ms, left_ms);
+    else {
+      gathering.hold(1);
+      due.push(entry);
+    }
   }
+  context.keyspace.written.write(2 * Math.min(due.length, read.count));
   const claimed: ListedEntry[] = [];
   for (const { id, delivered_ms, deliveries } of due.sort((a, b) => a.delivered_ms - b.delivered_ms)) {
     if (claimed.length === read.count) break;
@@ -215,6 +222,7 @@ function claimAndDeliver(
 function deliverNew(context: CommandContext, group: ConsumerGroup, read: Read, count = read.count): ListedEntry[] {
   const entries = group.stream.after(group.lastId, count);
   if (entries.length === 0 && wasSeenLately(context, group, read.consumer)) return entries;
+  if (read.tracksPending) context.keyspace.written.write(2 * entries.length);
   const consumer = seeConsumer(context, group, read.consumer);
   for (const { id } of entries) {
     group.advance(id);

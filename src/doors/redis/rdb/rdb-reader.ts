@@ -7,12 +7,22 @@ const STRING_BYTES_MAX = 2 ** 29 - 32;
 
 const Special = { int8: 0, int16: 1, int32: 2, compressed: 3 } as const;
 
+/** Is told of elements and bytes before they are made, and may throw. */
+export interface ReadLimit {
+  hold(count: number, bytes?: number): void;
+}
+
+/** At worst, so many bytes of a packed form take as much memory as one element that is held. */
+const PACKED_BYTES = 12;
+
 export class RdbReader {
   readonly #bytes: Buffer;
   #at = 0;
   readonly #end: number;
+  readonly #limit: ReadLimit | undefined;
 
-  constructor(bytes: Buffer, end: number) {
+  constructor(bytes: Buffer, end: number, limit?: ReadLimit) {
+    this.#limit = limit;
     this.#bytes = bytes;
     this.#end = end;
   }
@@ -62,6 +72,7 @@ export class RdbReader {
   count(): number {
     const count = this.length();
     if (count > this.#end - this.#at) throw new RdbCutOffError('there are fewer elements than it says');
+    this.#limit?.hold(count);
     return count;
   }
 
@@ -73,9 +84,21 @@ export class RdbReader {
       const packed = this.length();
       const length = this.length();
       if (length > STRING_BYTES_MAX) throw new RdbError('a string is too long');
+      this.#limit?.hold(0, length);
       return decompressLzf(this.bytes(packed), length);
     }
     return Buffer.from(String(this.#special(special)), 'latin1');
+  }
+
+  /** The elements of a listpack, ziplist or intset. */
+  packed(read: (bytes: Buffer) => string[]): string[] {
+    const bytes = this.blob();
+    const guessed = bytes.length / PACKED_BYTES;
+    this.#limit?.hold(guessed);
+    const elements = read(bytes);
+    // Two of them are a field and its value, or a member and its score.
+    this.#limit?.hold(elements.length / 2 - guessed);
+    return elements;
   }
 
   #special(special: number): number {

@@ -63,7 +63,7 @@ const areDistinct = (all: readonly { name: string }[]): boolean =>
   new Set(all.map(({ name }) => name)).size === all.length;
 
 export function readStream(reader: RdbReader, revision: number): RdbStream {
-  const entries = readList(reader, () => readNode(reader.blob(), readListpack(reader.blob()))).flat();
+  const entries = readList(reader, () => readNode(reader.blob(), reader.packed(readListpack))).flat();
   check(reader.length() === entries.length);
   const lastId = readParts(reader);
   check(entries.every(({ id }, index) => id > (entries[index - 1]?.id ?? 0n) && id <= lastId));

@@ -11,7 +11,7 @@ import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
 import { MODULE_FORM, type RdbJson, readJson, writeJson } from './json.ts';
 import { readIntset, readListpack, readZiplist } from './packed-formats.ts';
 import { RdbError } from './rdb-error.ts';
-import { RdbReader } from './rdb-reader.ts';
+import { RdbReader, type ReadLimit } from './rdb-reader.ts';
 import { type RdbStream, readStream, writeStream } from './stream.ts';
 
 const RDB_VERSION = 9;
@@ -72,9 +72,9 @@ export function isDump(bytes: Buffer): boolean {
 }
 
 /** Reads a dump that `isDump`. Throws `RdbError`. */
-export function readDump(bytes: Buffer): RdbValue {
+export function readDump(bytes: Buffer, limit?: ReadLimit): RdbValue {
   const end = bytes.length - TRAILER_BYTES;
-  const reader = new RdbReader(bytes, end);
+  const reader = new RdbReader(bytes, end, limit);
   const value = readValue(reader, reader.byte(), bytes.readUInt16LE(end));
   if (!reader.done) throw new RdbError('bytes are left over');
   return value;
@@ -91,22 +91,22 @@ export function readValue(reader: RdbReader, form: number, version: number): Rdb
   if (!isKnownForm(form, version)) throw new RdbError(`type ${form} of RDB version ${version} is not supported`);
   if (form === Form.string) return { type: 'string', value: reader.blob() };
   if (form === Form.list) return list(strings(reader, reader.count()));
-  if (form === Form.listZiplist) return list(readZiplist(reader.blob()));
-  if (form === Form.listQuicklist) return list(repeat(reader.count(), () => readZiplist(reader.blob())).flat());
+  if (form === Form.listZiplist) return list(reader.packed(readZiplist));
+  if (form === Form.listQuicklist) return list(repeat(reader.count(), () => reader.packed(readZiplist)).flat());
   if (form === Form.listQuicklist2) return list(repeat(reader.count(), () => quicklistNode(reader)).flat());
   if (form === Form.set) return set(strings(reader, reader.count()));
-  if (form === Form.setIntset) return set(readIntset(reader.blob()));
-  if (form === Form.setListpack) return set(readListpack(reader.blob()));
+  if (form === Form.setIntset) return set(reader.packed(readIntset));
+  if (form === Form.setListpack) return set(reader.packed(readListpack));
   if (form === Form.hash) return hash(strings(reader, reader.count() * 2));
-  if (form === Form.hashZiplist) return hash(readZiplist(reader.blob()));
-  if (form === Form.hashListpack) return hash(readListpack(reader.blob()));
+  if (form === Form.hashZiplist) return hash(reader.packed(readZiplist));
+  if (form === Form.hashListpack) return hash(reader.packed(readListpack));
   if (form === Form.valkeyHashWithExpiry) return timedHash(valkeyFields(reader));
   if (form === Form.hashWithExpiry) return timedHash(redisFields(reader));
   if (form === Form.hashListpackWithExpiry) return timedHash(packedFields(reader));
   if (form === Form.sortedSet) return sortedSet(scored(reader, () => reader.double()));
   if (form === Form.sortedSetText) return sortedSet(scored(reader, () => reader.doubleText()));
-  if (form === Form.sortedSetZiplist) return sortedSet(paired(readZiplist(reader.blob())));
-  if (form === Form.sortedSetListpack) return sortedSet(paired(readListpack(reader.blob())));
+  if (form === Form.sortedSetZiplist) return sortedSet(paired(reader.packed(readZiplist)));
+  if (form === Form.sortedSetListpack) return sortedSet(paired(reader.packed(readListpack)));
   return readStream(reader, STREAM_FORMS.indexOf(form) + 1);
 }
 
@@ -125,7 +125,7 @@ function quicklistNode(reader: RdbReader): string[] {
   const container = reader.length();
   if (container === 1) return [reader.string()];
   if (container !== 2) throw new RdbError('a list has an unknown kind of node');
-  return readListpack(reader.blob());
+  return reader.packed(readListpack);
 }
 
 function list(elements: readonly string[]): RdbValue {
@@ -166,7 +166,7 @@ function redisFields(reader: RdbReader): TimedField[] {
 /** earliest expiry | listpack of (field | value | expiry, or 0)* */
 function packedFields(reader: RdbReader): TimedField[] {
   reader.moment();
-  const words = readListpack(reader.blob());
+  const words = reader.packed(readListpack);
   const fields: TimedField[] = [];
   for (let at = 0; at < words.length; at += 3) {
     fields.push([words[at] as string, words[at + 1] as string, Number(words[at + 2])]);

@@ -1,11 +1,17 @@
 /** A whole stream as plain values and back, for DUMP and RESTORE. */
+import { Gathering, TEXT_BYTES } from '../collections/gathering.ts';
 import type { RdbStream } from '../rdb/stream.ts';
 import { ALL_IDS, ConsumerGroup } from './group.ts';
 import { fieldsOf, type RedisStream } from './stream.ts';
 
 export function dumpStream(stream: RedisStream): RdbStream {
   const { lastId, maxDeletedId, entriesAdded } = stream;
-  const entries = stream.range(ALL_IDS).map(({ id, value }) => ({ id, fields: fieldsOf(value) }));
+  const gathering = new Gathering();
+  const entries = stream.range(ALL_IDS).map(({ id, value }) => {
+    const fields = fieldsOf(value);
+    gathering.hold(2, value.length + TEXT_BYTES * fields.length);
+    return { id, fields };
+  });
   const groups = ConsumerGroup.all(stream).map((group) => ({
     name: group.name,
     lastId: group.lastId,

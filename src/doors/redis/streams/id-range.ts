@@ -1,5 +1,7 @@
 /** Reads elements whose keys are a prefix and an id. */
+
 import type { ElementSpace } from '../collections/element-space.ts';
+import { Gathering } from '../collections/gathering.ts';
 import { idKey, idOfKey, type StreamId } from './id.ts';
 
 export interface IdRange {
@@ -22,7 +24,12 @@ export function readRange(
 ): Entry[] {
   const found: Entry[] = [];
   if (start > end || count <= 0) return found;
-  const visit = (key: string, value: Buffer): boolean => found.push({ id: idOfKey(key), value }) < count;
+  const gathering = new Gathering();
+  const visit = (key: string, value: Buffer): boolean => {
+    // An entry and its buffer.
+    gathering.hold(2, value.length);
+    return found.push({ id: idOfKey(key), value }) < count;
+  };
   space.scan(prefix + idKey(start), `${prefix + idKey(end)}\0`, reverse, visit);
   return found;
 }

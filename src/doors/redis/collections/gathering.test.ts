@@ -1,0 +1,110 @@
+/** Commands that hold a collection in memory, on a node that has room for a few hundred elements. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { bulkPayload } from '../protocol/resp-reader.ts';
+import { encode, type RawClient } from '../raw-client.test-support.ts';
+import { Gathering } from './gathering.ts';
+
+const MANY = 3_000;
+const FEW = 20;
+const REFUSAL = /^-ERR the command would hold more elements .* nothing was executed\. Work on fewer/;
+const TYPES = ['list', 'same', 'set', 'zset', 'hash', 'stream', 'geo'];
+const AMPLE_BYTES = Gathering.bytes_max;
+
+let doors: TestDoors;
+let client: RawClient;
+
+beforeAll(async () => {
+  doors = await startDoors();
+  client = await doors.single();
+  // Here all keys share a slot.
+  await client.line('SELECT 1');
+  for (const [size, count] of Object.entries({ many: MANY, few: FEW })) {
+    const numbers = Array.from({ length: count }, (_, at) => String(100_000 + at));
+    const pairs = numbers.flatMap((number) => [number, number]);
+    await client.call('RPUSH', `${size}:list`, ...numbers);
+    await client.call('RPUSH', `${size}:same`, ...numbers.map(() => 'same-element'));
+    await client.call('SADD', `${size}:set`, ...numbers);
+    await client.call('ZADD', `${size}:zset`, ...pairs);
+    await client.call('HSET', `${size}:hash`, ...pairs);
+    await client.call('GEOADD', `${size}:geo`, ...numbers.flatMap((number) => ['10', '50', number]));
+    await client.call('EVAL', `for i=1,${count} do redis.call('XADD',KEYS[1],i,'f','v') end`, '1', `${size}:stream`);
+    await client.line(`XGROUP CREATE ${size}:stream g 0`);
+  }
+  await client.call('SET', 'w100000', 'x'.repeat(100_000));
+  Gathering.bytes_max = 64_000;
+});
+afterAll(() => {
+  Gathering.bytes_max = AMPLE_BYTES;
+  return doors.stop();
+});
+
+async function sizes(): Promise<unknown[]> {
+  const found = [await client.line('EXISTS target'), await client.line('XPENDING many:stream g')];
+  for (const type of TYPES) found.push(await client.line(`MEMORY USAGE many:${type}`));
+  return found;
+}
+
+test.each([
+  'SORT %:list LIMIT 0 10',
+  'SORT_RO %:set ALPHA',
+  'SORT %:zset BY nosort STORE target',
+  "EVAL redis.call('SET','target',1)return(redis.pcall('SORT',KEYS[1])) 1 %:list",
+  ...TYPES.map((type) => `DUMP %:${type}`),
+  ...['list', 'set', 'zset', 'hash', 'stream'].map((type) => `COPY %:${type} target`),
+  'COPY %:hash target DB 2 REPLACE',
+  'SUNION %:set %:set',
+  'SINTER %:set %:set',
+  'SDIFFSTORE target %:set none',
+  'ZUNIONSTORE target 2 %:zset %:set',
+  'ZINTER 2 %:zset %:set',
+  'ZDIFF 1 %:zset',
+  'ZRANGESTORE target %:zset 0 -1',
+  'GEOSEARCH %:geo FROMLONLAT 10 50 BYRADIUS 1 km',
+  'SRANDMEMBER %:set 3000',
+  'HRANDFIELD %:hash 3000',
+  'ZRANDMEMBER %:zset 3000',
+  'HSCAN %:hash 0 COUNT 3000',
+  'XRANGE %:stream - +',
+  'XREADGROUP GROUP g c STREAMS %:stream >',
+  'LPOS %:same same-element COUNT 0',
+  'LREM %:same 0 same-element',
+  'SPOP %:set 1000',
+  'ZPOPMIN %:zset 2000',
+  'MOVE %:list 2',
+])('%s is refused for many elements, changes nothing then, and works for a few', async (line) => {
+  await client.line('DEL target');
+  const before = await sizes();
+  expect(await client.line(line.replaceAll('%', 'many'))).toMatch(REFUSAL);
+  expect(await sizes()).toEqual(before);
+  expect(String(await client.line(line.replaceAll('%', 'few')))).not.toMatch(/^-/);
+});
+
+test.each(['BY w* ALPHA', 'GET w*', 'GET w* STORE target'])('SORT counts what %s fetches', async (options) => {
+  await client.line('RPUSH one 100000');
+  expect(await client.line(`SORT one ${options}`)).toMatch(REFUSAL);
+});
+
+test('SORT without sorting holds only what LIMIT chooses', async () => {
+  expect(await client.line('SORT many:list BY nosort DESC LIMIT 1 2')).toEqual(['102998', '102997']);
+  expect(await client.line('SORT many:zset BY nosort DESC LIMIT 1 2')).toEqual(['102998', '102997']);
+  expect(await client.line('SORT many:set BY nosort LIMIT 2998 5')).toHaveLength(2);
+});
+
+test('what the calls of a script write is counted together', async () => {
+  await client.call('SADD', 'small', ...Array.from({ length: FEW }, (_, at) => `m${at}`));
+  const script = "for i=1,ARGV[1] do redis.call('SUNIONSTORE','copy'..i,KEYS[1]) end";
+  expect(await client.call('EVAL', script, '1', 'small', '100')).toMatch(REFUSAL);
+  expect(await client.line('EXISTS copy1')).toBe(0);
+  expect(await client.call('EVAL', script, '1', 'small', '2')).toBe(null);
+});
+
+test.each(TYPES)('RESTORE refuses a %s that a larger node has dumped', async (type) => {
+  const { bytes_max } = Gathering;
+  Gathering.bytes_max = AMPLE_BYTES;
+  client.write(encode(['DUMP', `many:${type}`]));
+  const dump = bulkPayload(await client.next()) as Buffer;
+  Gathering.bytes_max = bytes_max;
+  client.write(encode(['RESTORE', 'restored', '0', dump]));
+  expect(String(await client.next())).toMatch(REFUSAL);
+});
