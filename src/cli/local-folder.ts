@@ -12,6 +12,7 @@ import { join, resolve } from 'node:path';
 import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
 import { type Logger, silentLogger } from '../base/log.ts';
 import { type FolderLock, lockFolder } from '../node/folder-lock.ts';
+import { namesIn } from '../node/mount-points.ts';
 import { closeToOthers, PRIVATE_FILE } from '../node/private-folder.ts';
 
 const MARKER = 'cluster.json';
@@ -100,7 +101,7 @@ export class LocalFolder {
       throw error;
     });
     if (text === undefined) {
-      const others = (await readdir(this.path)).filter((name) => name !== 'process.lock');
+      const others = (await namesIn(this.path)).filter((name) => name !== 'process.lock');
       if (others.length === 0) return false;
       throw new FolkmootError(
         'FOLDER_UNUSABLE',

@@ -7,7 +7,7 @@ import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isThere } from '../base/absence.ts';
-import { FolkmootError } from '../base/errors.ts';
+import { errnoOf, FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
@@ -18,6 +18,7 @@ import type { LsmStore } from '../storage/lsm/lsm-store.ts';
 import { ReadBackError } from '../storage/lsm/read-back.ts';
 import { giveUpReserve } from '../storage/lsm/reserve.ts';
 import { StoreThreadCode } from '../storage/thread/thread-code.ts';
+import { namesIn, removeTree } from './mount-points.ts';
 import { openLsmStore } from './open-lsm-store.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
@@ -29,6 +30,7 @@ export const SURVEY_FOLDER = 'store.survey';
 
 /** For the small files that a start replaces. */
 const START_BYTES = 1024 * 1024;
+const DAMAGED = 'damaged';
 
 /** From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of. */
 const STORE_WORKER = new URL(`../node/store-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
@@ -74,8 +76,10 @@ export async function openStore(
   logger: Logger,
   opening: StoreOpening = {},
 ): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'>> {
-  const aside = `${folder}.damaged`;
-  const discardDamaged = (): Promise<void> => rm(aside, { recursive: true, force: true });
+  const discardDamaged = async (): Promise<void> => {
+    const [beside, within] = asidesOf(folder);
+    for (const aside of [beside, within, `${within}.part`]) await removeTree(aside);
+  };
   try {
     return { store: await openConverted(folder, logger, opening), discardDamaged };
   } catch (error) {
@@ -91,12 +95,39 @@ export async function openStore(
         { cause: error },
       );
     }
+    const aside = await putAside(folder);
     logger.error({ path: error.path, aside }, `${what}; it is put aside and this node is rebuilt from its peers`);
-    // The first one that was put aside has more in it than what was rebuilt since.
-    if (await isThere(aside)) await rm(folder, { recursive: true, force: true });
-    else await rename(folder, aside);
     return { store: await openConverted(folder, logger, opening), discardDamaged };
   }
+}
+
+/** Where a damaged store is kept: beside its folder, or within it if that is a mount point. */
+function asidesOf(folder: string): [beside: string, within: string] {
+  return [`${folder}.damaged`, join(folder, DAMAGED)];
+}
+
+/** Leaves no store in the folder. Returns where the damaged one is. */
+async function putAside(folder: string): Promise<string> {
+  const [beside, within] = asidesOf(folder);
+  const names = (await namesIn(folder)).filter((name) => !name.startsWith(DAMAGED));
+  for (const aside of [beside, within]) {
+    if (!(await isThere(aside))) continue;
+    // The first one that was put aside has more in it than what was rebuilt since.
+    for (const name of names) await removeTree(join(folder, name));
+    return aside;
+  }
+  try {
+    await rename(folder, beside);
+    return beside;
+  } catch (error) {
+    if (errnoOf(error) !== 'EBUSY') throw error;
+  }
+  // After a crash, what is left of the store is damaged too, and follows the rest.
+  const part = `${within}.part`;
+  await mkdir(part, { recursive: true, mode: 0o700 });
+  for (const name of names) await rename(join(folder, name), join(part, name));
+  await rename(part, within);
+  return within;
 }
 
 /** Lends `look` the files of a store as they are, unchecked and only for reading. Null where the folder is missing. */

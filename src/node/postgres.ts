@@ -1,7 +1,7 @@
 /** The PostgreSQL servers of this node, where it has any: their programs found, their folders made, nothing started. */
 
 import { createHash } from 'node:crypto';
-import { readdir, rm } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isThere } from '../base/absence.ts';
@@ -21,6 +21,7 @@ import {
   type SystemUser,
 } from '../pg/server/system-user.ts';
 import { isStderrCongested } from './logger.ts';
+import { namesIn, removeTree } from './mount-points.ts';
 import type { NodeOptions } from './node-api.ts';
 
 /** Below the data folder, with the id of any group but the first; it belongs to the user of PostgreSQL. */
@@ -127,10 +128,11 @@ export class LocalServers {
 
   async remove(group: GroupId): Promise<void> {
     const folder = this.#folderOf(group);
-    if (!(await isThere(folder))) return;
+    // A mount point stays.
+    if ((await namesIn(folder)).length === 0) return await removeTree(folder);
     await (this.#opened.get(group) ?? (await this.open(group)))?.server.remove();
     this.#opened.delete(group);
-    for (const path of [socketFolderIn(folder), folder]) await rm(path, { recursive: true, force: true });
+    for (const path of [socketFolderIn(folder), folder]) await removeTree(path);
   }
 
   #folderOf(group: GroupId): string {

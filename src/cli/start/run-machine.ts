@@ -27,7 +27,7 @@ export interface MachineRun extends StartRun {
 export async function runMachine({ context, dataFolder, wanted, logger, told, onReload }: MachineRun): Promise<void> {
   const lock = await lockProcesses(dataFolder);
   try {
-    await finishDiscards(dataFolder);
+    const unusable = await finishDiscards(dataFolder, logger);
     const stored = await storedProcesses(dataFolder);
     const supervisor = new Supervisor({
       options: context.options,
@@ -35,6 +35,7 @@ export async function runMachine({ context, dataFolder, wanted, logger, told, on
       dataFolder,
       wanted,
       stored,
+      unusable,
       machine: await machineOfFolders(dataFolder, stored),
       logger,
       report: (message) => {

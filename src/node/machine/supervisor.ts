@@ -22,7 +22,7 @@ import { RealDisk } from '../real-disk.ts';
 import { afterEnd, restartPause_ms, STEADY_RUN_MS } from './after-end.ts';
 import type { Answers, ProcessReport, SupervisorOrder, Topic } from './messages.ts';
 import { NodeProcess } from './node-process.ts';
-import { discardProcessFolder, processFolder } from './process-folders.ts';
+import { discardProcessFolder, processFolder, warnOfLeftovers } from './process-folders.ts';
 import { SharedPorts } from './shared-ports.ts';
 
 const POLL_MS = { starting: 50, serving: 1_000 };
@@ -36,6 +36,8 @@ export interface SupervisorOptions {
   readonly wanted: number;
   /** The further processes that have a folder. */
   readonly stored: readonly number[];
+  /** Those whose folder still holds what a removed process has left. They are not started. */
+  readonly unusable: readonly number[];
   /** The id of the first process; 0 while it has none. */
   readonly machine: number;
   readonly logger: Logger;
@@ -116,8 +118,9 @@ export class Supervisor {
 
   /** Starts the wanted processes that have no folder yet, once they can join. */
   async #addProcesses(): Promise<void> {
-    const { wanted, stored } = this.#options;
-    const missing = Array.from({ length: wanted - 1 }, (_, at) => at + 2).filter((each) => !stored.includes(each));
+    const { wanted, stored, unusable } = this.#options;
+    const taken = new Set([...stored, ...unusable]);
+    const missing = Array.from({ length: wanted - 1 }, (_, at) => at + 2).filter((each) => !taken.has(each));
     if (missing.length > 0 && !(await this.#untilSiblingsMayJoin())) return;
     for (const number of missing) this.#expected.add(number);
     const kept = missing.map((number) => this.#orEnd(this.#keepRunning(number)));
@@ -217,11 +220,17 @@ export class Supervisor {
     this.#options.report({ type: 'processes', self: process.pid, pids });
   }
 
-  /** False when the machine stops first. */
+  /** False when the machine stops first, or the folder cannot be emptied. The other processes go on without it. */
   async #discard(number: number): Promise<boolean> {
     while (!this.#isStopping && !(await this.#staysWithout(number))) await this.#pause(POLL_MS.serving);
     if (this.#isStopping) return false;
-    await discardProcessFolder(this.#options.dataFolder, number);
+    const { dataFolder } = this.#options;
+    try {
+      await discardProcessFolder(dataFolder, number);
+    } catch (error) {
+      warnOfLeftovers(this.#log, processFolder(dataFolder, number), error);
+      return false;
+    }
     this.#log.info({}, `process ${number} has left the cluster, and its folder is deleted`);
     return true;
   }
