@@ -110,7 +110,7 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['the time to log in', '60 s', CLOSED],
     ['requests that wait until their client reads its replies', '1 GiB (`client-query-buffer-limit`)', CLOSED],
     ['unsent replies of a connection', '256 MiB (`client-output-buffer-limit normal`)', CLOSED],
-    ['unsent messages of a subscriber', '32 MiB (`client-output-buffer-limit pubsub`, the hard limit)', CLOSED],
+    ['unsent messages of a subscriber', '32 MiB, or 8 MiB for a minute (`client-output-buffer-limit pubsub`)', CLOSED],
   ],
   'Redis scripts': [
     [

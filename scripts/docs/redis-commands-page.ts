@@ -46,7 +46,8 @@ function settings(): string {
 | the whole cluster, durably | ${list(CLUSTER_SETTINGS)} |
 | one node, until it restarts | ${list(EFFECTIVE_SETTINGS)} |
 
-Other settings of Redis are remembered and have no effect. Unknown names are errors.
+Other settings of Redis are remembered and have no effect. A restriction that would not hold is refused, such as
+\`cluster-require-full-coverage yes\`, or a \`min-replicas-to-write\` above what WAIT answers. Unknown names are errors.
 `;
 }
 

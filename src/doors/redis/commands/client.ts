@@ -188,10 +188,17 @@ export const client = {
     sub('ID', '5.0.0', 2, "Returns the connection's id on this node.", plain, (connection, _request, reply) =>
       reply.integer(connection.id),
     ),
-    sub('IMPORT-SOURCE', '8.1.0', 3, 'Accepted and without effect.', administrative, (_connection, request, reply) => {
-      onOff(request, 2);
-      reply.ok();
-    }),
+    sub(
+      'IMPORT-SOURCE',
+      '8.1.0',
+      3,
+      'Always off: no client sees expired keys.',
+      administrative,
+      (_connection, request, reply) => {
+        if (onOff(request, 2)) throw replyError('ERR there is no import mode; use `folkmoot import` to copy data');
+        reply.ok();
+      },
+    ),
     sub('INFO', '6.2.0', 2, 'Tells about this connection.', plain, (connection, _request, reply) =>
       reply.verbatim(`${clientLine(connection, connection.door.clock.wall_ms())}\n`),
     ),

@@ -1,9 +1,11 @@
 /**
  * WAIT and WAITAOF. Every write that is acknowledged is already on disk on a majority of its replicas, so there is
  * nothing to wait for beyond the replies of this connection's own commands, which come in order anyway. The answer is
- * what is certain, at once, also when more replicas were asked for: waiting would not make more of it certain.
+ * what is certain, at once, also when more replicas were asked for: waiting would not make more of it certain. Without a
+ * timeout that is an error, since a client need not look at the number then.
  */
 
+import { counted } from '../../../base/count.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
@@ -11,7 +13,7 @@ import type { ClientConnection, DoorServices } from '../server/connection-view.t
 import type { CommandSpec } from '../table/command-spec.ts';
 
 /** Replicas, besides the leader, that certainly have an acknowledged write, whichever tablet it is in. */
-function certainReplicas(door: DoorServices): number {
+export function certainReplicas(door: DoorServices): number {
   const { tablets } = door.topology.view();
   let certain = Number.POSITIVE_INFINITY;
   for (const tablet of tablets) certain = Math.min(certain, Math.floor(tablet.replicas.length / 2));
@@ -34,7 +36,22 @@ function answerWait(door: DoorServices, request: Request, reply: ReplyWriter): v
   reply.integer(certainReplicas(door));
 }
 
+/** Outside of transactions and scripts, in which Redis does not wait either. */
+const refusesMore = {
+  startsIf: ({ door }: ClientConnection, request: Request): boolean =>
+    request.integer(request.count - 1) === 0n && (request.integer(request.count - 2) ?? 0n) > certainReplicas(door),
+  start({ door }: ClientConnection, request: Request): never {
+    checkNumbers(request);
+    throw replyError(`ERR ${fewerReplicasText(door)}; ask for no more, or give a timeout and check the answer`);
+  },
+} as const;
+
+export function fewerReplicasText(door: DoorServices): string {
+  return `a write is certain to be on ${counted(certainReplicas(door), 'replica')} beside its leader`;
+}
+
 export const wait = {
+  ...refusesMore,
   name: 'WAIT',
   group: 'generic',
   since: '3.0.0',
@@ -44,12 +61,13 @@ export const wait = {
   flags: [],
   categories: ['connection'],
   tips: ['request_policy:all_shards', 'response_policy:agg_min'],
-  note: 'Answers at once: acknowledged writes are on a majority already, 1 replica beside the leader of 3, 2 of 5.',
+  note: 'Answers at once: acknowledged writes are on a majority already, 1 replica beside the leader of 3, 2 of 5. To ask for more with a timeout of 0 is an error.',
   answer: ({ door }: ClientConnection, request: Request, reply: ReplyWriter): void => answerWait(door, request, reply),
   answerInScript: answerWait,
 } as const satisfies CommandSpec;
 
 export const waitaof = {
+  ...refusesMore,
   name: 'WAITAOF',
   group: 'generic',
   since: '7.2.0',

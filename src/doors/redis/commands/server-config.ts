@@ -8,10 +8,11 @@ import { globMatches } from '../keys/glob.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
-import { CLUSTER_SETTINGS } from '../server/configuration.ts';
+import { CLUSTER_SETTINGS, failed } from '../server/configuration.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 import { helpCommand } from '../table/help.ts';
+import { certainReplicas, fewerReplicasText } from './generic-wait.ts';
 import { changesAll } from './scripting.ts';
 
 const shared = {
@@ -46,6 +47,10 @@ function setAll({ door }: ClientConnection, request: Request): Promise<void> | u
   // An older node would ignore it, and its subscribers would miss events in silence.
   if (values.some(([name, value]) => name === 'keyspace-events-scope' && value === 'cluster'))
     requireUpgraded(door.router, 'keyspace-events-scope cluster', ClusterVersion.v0_6);
+  for (const [name, value] of values) {
+    if (/^min-(replicas|slaves)-to-write$/.test(name) && Number(value) > certainReplicas(door))
+      throw failed(name, `${fewerReplicasText(door)}; raise the replication factor for more`);
+  }
   const common = values.filter(([name]) => CLUSTER_SETTINGS.includes(name));
   const applyOwn = (): void => door.configuration.apply(values.filter((pair) => !common.includes(pair)));
   if (common.length > 0) return door.clusterSettings.set(common).then(applyOwn);

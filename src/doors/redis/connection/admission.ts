@@ -60,7 +60,7 @@ export class Admission {
   isPaused(command: ConnectionCommand): boolean {
     const mode = this.#connection.door.clients.pauseMode;
     if (mode === 'none' || command.fullName.startsWith('client|')) return false;
-    return mode === 'all' || command.isWrite || command.fullName === 'exec';
+    return mode === 'all' || command.isWrite || command.isPublish || command.fullName === 'exec';
   }
 
   /** An error before the command is run: it also spoils a transaction under way. */
@@ -87,6 +87,8 @@ export class Admission {
     if (!connection.authenticated && command.needsAuth) return connection.door.acl.refuseStranger(connection.origin);
     const refusal = connection.refusalOf(command, request);
     if (refusal !== undefined) return refusal;
+    if (command.isScript && connection.kind === 'cluster' && connection.door.scripts.shunsClusters(request))
+      return "ERR Can not run script on cluster, 'no-cluster' flag is set.";
     if (!connection.isListening || connection.resp3 || WHILE_LISTENING.has(command.fullName)) return undefined;
     return `ERR Can't execute '${command.fullName}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
   }

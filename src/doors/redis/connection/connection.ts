@@ -42,6 +42,7 @@ import { Heard, type Listener } from '../pubsub/listeners.ts';
 import { Subscriptions } from '../pubsub/subscriptions.ts';
 import type { ClientConnection, DoorServices, PortKind, ReplyMode } from '../server/connection-view.ts';
 import { monitorLine } from '../server/monitor-line.ts';
+import type { OutputLimit } from '../server/output-limits.ts';
 import { type Command, CommandKind } from '../table/command-table.ts';
 import { Admission } from './admission.ts';
 import { Authentication, deniedText } from './authentication.ts';
@@ -137,6 +138,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #skipReplies = 0;
   #closing = false;
   #closed = false;
+  #aboveSoftLimitSince_ms: number | undefined;
 
   constructor(host: ConnectionContext, socket: Socket, kind: PortKind, now_ms: number) {
     this.#host = host;
@@ -686,11 +688,22 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   #limitOutput(unsentBytes: number): boolean {
     const { statistics, configuration } = this.door;
-    const limit = this.isListening ? configuration.listenerOutputBytes_max : configuration.outputBytes_max;
-    if (limit === 0 || unsentBytes <= limit) return true;
+    const limit = this.isListening ? configuration.outputLimits.pubsub : configuration.outputLimits.normal;
+    if ((limit.hard_bytes === 0 || unsentBytes <= limit.hard_bytes) && !this.#staysAbove(limit, unsentBytes))
+      return true;
     statistics.outputLimitDisconnections += 1;
     this.destroy();
     return false;
+  }
+
+  #staysAbove({ soft_bytes, soft_s }: OutputLimit, unsentBytes: number): boolean {
+    if (soft_bytes === 0 || unsentBytes <= soft_bytes) {
+      this.#aboveSoftLimitSince_ms = undefined;
+      return false;
+    }
+    const now_ms = this.door.clock.monotonic_ms();
+    this.#aboveSoftLimitSince_ms ??= now_ms;
+    return now_ms - this.#aboveSoftLimitSince_ms > soft_s * 1_000;
   }
 
   // --- state

@@ -31,6 +31,8 @@ const SHORT_TEXT_BYTES_MAX = 16_384;
 /** Compiled texts: beyond that all are compiled anew. */
 const COMPILED_MAX = threshold('redis.compiledScripts', 5_000, 32);
 const WRITES_IN_READ_ONLY = 'ERR Can not execute a script with write flag using *_ro command.';
+const HASH_SIGN = 0x23;
+const NO_CLUSTER = /^#![^\n]*[=,]no-cluster\b/;
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 
 export class Scripts implements ScriptRunner {
@@ -199,6 +201,17 @@ export class Scripts implements ScriptRunner {
     const sha = request.string(1).toLowerCase();
     if (this.#compiled.has(sha) || sha.length !== SHA_LENGTH) return undefined;
     return this.store.text(sha) === undefined ? this.store.catchUp() : undefined;
+  }
+
+  /** Whether the request runs a script or function with the flag `no-cluster`. */
+  shunsClusters(request: Request): boolean {
+    if (request.word(0).startsWith('FCALL')) {
+      const name = request.string(1).toLowerCase();
+      const functions = this.functions.libraryOf(request.string(1))?.functions ?? [];
+      return functions.some((each) => each.flags.includes('no-cluster') && each.name.toLowerCase() === name);
+    }
+    if (!hasText(request)) return NO_CLUSTER.test(this.store.text(request.string(1).toLowerCase()) ?? '');
+    return request.buffer[request.start(1)] === HASH_SIGN && NO_CLUSTER.test(request.string(1));
   }
 
   shareEarly(given: Request): boolean {

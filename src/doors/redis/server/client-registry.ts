@@ -94,6 +94,9 @@ export class ClientRegistry<Client extends RegisteredClient> {
     this.#pauseEnd_ms = 0;
     this.#pauseTimer?.cancel();
     this.#pauseTimer = undefined;
-    for (const connection of this.all()) connection.resume();
+    // Not in the middle of CLIENT UNPAUSE: connections share the writer of their replies.
+    this.#clock.endOfTurn(() => {
+      for (const connection of this.all()) connection.resume();
+    });
   }
 }

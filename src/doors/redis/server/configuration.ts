@@ -1,6 +1,7 @@
 /**
  * CONFIG GET and SET. Settings that mean something here take effect; those of Redis that are harmless (encoding limits,
- * hz, save ...) are remembered and given back, because tools set them and expect that; unknown names are errors.
+ * hz, save ...) are remembered and given back, because tools set them and expect that. A restriction that would not hold is
+ * refused, and unknown names are errors.
  * Settings belong to one node and last until it ends, except CLUSTER_SETTINGS (cluster-settings.ts).
  */
 
@@ -8,8 +9,10 @@ import { readPolicy } from '../eviction/policy.ts';
 import type { CommandLimits } from '../execution/context.ts';
 import { expandClasses, normalizeClasses } from '../notifications/event-classes.ts';
 import { replyError } from '../protocol/errors.ts';
+import { parseMemory } from './memory-value.ts';
+import { DEFAULT_OUTPUT_LIMITS, outputLimitsText, parseOutputLimits } from './output-limits.ts';
 
-type Kind = 'integer' | 'memory' | 'yesno' | 'text' | 'enum' | 'events';
+type Kind = 'integer' | 'memory' | 'yesno' | 'text' | 'enum' | 'events' | 'output';
 
 interface Setting {
   readonly kind: Kind;
@@ -21,9 +24,12 @@ interface Setting {
   readonly immutable?: boolean;
   /** Why it cannot be set, and what to do instead. */
   readonly refusal?: string;
+  /** The same for a value that asks for a restriction which does not hold here. */
+  readonly unheld?: (value: string) => string | undefined;
 }
 
 const MEBIBYTE = 1_048_576;
+const NO_LEADERS = 'any replica may become the leader; to keep leaders off a node, use `folkmoot drain NODE`';
 const INT_MAX = 2_147_483_647;
 
 function integer(initial: number, min = 0, max = Number.MAX_SAFE_INTEGER): Setting {
@@ -43,6 +49,11 @@ function choice(initial: string, ...values: readonly string[]): Setting {
 }
 function fixed(initial: string): Setting {
   return { kind: 'text', initial, immutable: true };
+}
+
+/** Only its initial value holds. */
+function only(setting: Setting, why: string): Setting {
+  return { ...setting, unheld: (value) => (value === setting.initial ? undefined : why) };
 }
 
 export const CLUSTER_SETTINGS: readonly string[] = [
@@ -91,7 +102,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   maxclients: integer(10_000, 1, 1_000_000),
   timeout: integer(0, 0, INT_MAX),
   'client-query-buffer-limit': memory(1_024 * MEBIBYTE, MEBIBYTE),
-  'client-output-buffer-limit': text('normal 268435456 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60'),
+  'client-output-buffer-limit': { kind: 'output', initial: outputLimitsText(DEFAULT_OUTPUT_LIMITS) },
   'active-expire-enabled': yesno('yes'),
   'cluster-announce-replicas': yesno('no'),
   'hll-sparse-max-bytes': memory(3_000),
@@ -117,9 +128,9 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   'cluster-enabled': fixed('yes'),
   'cluster-slot-stats-enabled': yesno('no'),
   'cluster-node-timeout': integer(15_000),
-  'cluster-require-full-coverage': yesno('no'),
+  'cluster-require-full-coverage': only(yesno('no'), 'each tablet serves as long as it has a majority; leave it at no'),
   'cluster-allow-reads-when-down': yesno('no'),
-  'cluster-replica-no-failover': yesno('no'),
+  'cluster-replica-no-failover': only(yesno('no'), NO_LEADERS),
   dir: fixed('.'),
   dbfilename: fixed('dump.rdb'),
   appendfilename: fixed('appendonly.aof'),
@@ -141,7 +152,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
     'volatile-ttl',
   ),
   'maxmemory-samples': integer(5, 1, 64),
-  'maxmemory-clients': text('0'),
+  'maxmemory-clients': only(text('0'), 'start the node with --max-client-buffer-bytes instead'),
   'maxmemory-eviction-tenacity': integer(10, 0, 100),
   'lfu-log-factor': integer(10),
   'lfu-decay-time': integer(1),
@@ -164,7 +175,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   'notify-keyspace-events': { kind: 'events', initial: '' },
   'lua-time-limit': integer(5_000),
   'busy-reply-threshold': integer(5_000),
-  'script-timeout': integer(5_000),
+  'script-timeout': only(integer(5_000), 'set busy-reply-threshold instead'),
   'slowlog-log-slower-than': integer(10_000, -1),
   'slowlog-max-len': integer(128),
   'latency-monitor-threshold': integer(0),
@@ -180,8 +191,11 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   'repl-diskless-sync': yesno('yes'),
   'repl-diskless-sync-delay': integer(5),
   'replica-read-only': yesno('yes'),
-  'replica-serve-stale-data': yesno('yes'),
-  'replica-priority': integer(100),
+  'replica-serve-stale-data': only(
+    yesno('yes'),
+    'a replica answers with stale data only after READONLY; do not send that',
+  ),
+  'replica-priority': { ...integer(100), unheld: (value) => (value === '0' ? NO_LEADERS : undefined) },
   'stop-writes-on-bgsave-error': yesno('yes'),
   rdbcompression: yesno('yes'),
   rdbchecksum: yesno('yes'),
@@ -205,7 +219,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   'acl-pubsub-default': choice('resetchannels', 'resetchannels', 'allchannels'),
   'io-threads': fixed('1'),
   'io-threads-do-reads': fixed('no'),
-  'enable-debug-command': fixed('no'),
+  'enable-debug-command': fixed('yes'),
   'enable-module-command': fixed('no'),
   'enable-protected-configs': fixed('no'),
   'protected-mode': yesno('no'),
@@ -227,9 +241,7 @@ export class Configuration implements CommandLimits {
   sparseHyperLogLogBytes_max = 0;
   clients_max = 0;
   idleTimeout_ms = 0;
-  outputBytes_max = 0;
-  /** The same for those who listen to channels. */
-  listenerOutputBytes_max = 0;
+  outputLimits = DEFAULT_OUTPUT_LIMITS;
   queryBytes_max = 0;
   activeExpire = true;
   announceReplicas = false;
@@ -291,11 +303,20 @@ export class Configuration implements CommandLimits {
       if (accepted.some(([other]) => other === name)) throw failed(name, 'duplicate parameter');
       if (setting.refusal !== undefined) throw failed(name, setting.refusal);
       if (setting.immutable === true) throw failed(name, "can't set immutable config");
-      const normal = normalize(setting, value);
+      const normal = setting.kind === 'output' ? this.#normalizeOutput(value) : normalize(setting, value);
       if (!normal.ok) throw failed(name, normal.error);
+      const unheld = setting.unheld?.(normal.value);
+      if (unheld !== undefined) throw failed(name, unheld);
       accepted.push([name, normal.value]);
     }
     return accepted;
+  }
+
+  #normalizeOutput(value: string): Normalized {
+    const limits = parseOutputLimits(value, this.outputLimits);
+    return limits === undefined
+      ? { ok: false, error: 'it takes normal, replica or pubsub, each with a hard limit, a soft limit and seconds' }
+      : { ok: true, value: outputLimitsText(limits) };
   }
 
   apply(checked: SettingValues): void {
@@ -306,12 +327,6 @@ export class Configuration implements CommandLimits {
     }
     this.#takeEffect();
     this.onChange();
-  }
-
-  /** The hard limit for a class of clients; 0 for none. */
-  #outputLimit(clients: string): number {
-    const found = new RegExp(`${clients} (\\d+)`).exec(this.value('client-output-buffer-limit'));
-    return Number(found?.[1] ?? '0');
   }
 
   #takeEffect(): void {
@@ -345,8 +360,8 @@ export class Configuration implements CommandLimits {
     this.hasClusterWideEvents = this.value('keyspace-events-scope') === 'cluster';
     this.eviction = readPolicy((name) => this.value(name));
     this.listListpackSize = Number(this.value('list-max-listpack-size'));
-    this.outputBytes_max = this.#outputLimit('normal');
-    this.listenerOutputBytes_max = this.#outputLimit('pubsub');
+    const { outputLimits } = this;
+    this.outputLimits = parseOutputLimits(this.value('client-output-buffer-limit'), outputLimits) ?? outputLimits;
   }
 }
 
@@ -357,7 +372,7 @@ function aliasOf(name: string): string {
   return name.includes('listpack') ? name.replace('listpack', 'ziplist') : name.replace('ziplist', 'listpack');
 }
 
-function failed(name: string, why: string): Error {
+export function failed(name: string, why: string): Error {
   return replyError(`ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}`);
 }
 
@@ -405,21 +420,4 @@ function normalizeNumber(setting: Setting, value: string): Normalized {
 
 function parseWhole(text: string): number | undefined {
   return /^-?\d{1,15}$/.test(text) ? Number(text) : undefined;
-}
-
-const UNITS: Readonly<Record<string, number>> = {
-  '': 1,
-  b: 1,
-  k: 1_000,
-  kb: 1_024,
-  m: 1_000_000,
-  mb: 1_048_576,
-  g: 1_000_000_000,
-  gb: 1_073_741_824,
-};
-
-function parseMemory(text: string): number | undefined {
-  const match = /^(\d{1,15})([a-z]*)$/.exec(text.toLowerCase());
-  const unit = match === null ? undefined : UNITS[match[2] as string];
-  return match === null || unit === undefined ? undefined : Number(match[1]) * unit;
 }
