@@ -33,6 +33,13 @@ export const RECEIPT_MUTATIONS: readonly Mutation[] = [
     'completeFor_ms * CLOCK_RATE_MIN >= arrival.now_ms - run.sentAt_ms',
     SLEEP_TESTS,
   ),
+  mistake(
+    'write-brings-no-reading',
+    `${DOOR}/peer-clocks.ts`,
+    ', written: () => this.#repeater.wake()',
+    '',
+    SLEEP_TESTS,
+  ),
   mistake('sleep-is-not-aged', `${DOOR}/absence.ts`, 'arrival.wall_ms - run.sentAtWall_ms', '0', DOOR_TESTS),
   mistake('snapshot-leaves-no-gap', 'src/tablet/tablet.ts', 'this.#receipts.noteGap();', '', TABLET_TESTS),
   mistake(

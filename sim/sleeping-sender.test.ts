@@ -66,3 +66,39 @@ test.each<Sleep>([
   const replies = await inWorld((world) => pushAndSleep(world, sleep), { door: 'redis', requestTimeout_ms: 1_000 }, 2);
   expect(replies).toEqual([1, expect.stringMatching(/TIMEOUT/), 2]);
 });
+
+test('a sender that has been idle while others wrote still learns that its write never arrived', async () => {
+  const reply = await inWorld(
+    (world) => {
+      const { scheduler, machines, links, network } = world;
+      world.loadIsOver = true;
+      world.start();
+      world.run(3_000);
+      const leader = (world.leaderOf(TABLET) as NodeProcess).machine;
+      const [idle, busy] = machines.filter((other) => other !== leader) as [Machine, Machine];
+      const clients = new ClientMachine(world, new Prng(1), 120_000);
+      let last: unknown;
+      const increment = ({ host }: Machine): void =>
+        void clients
+          .respLine(host, DOOR_PORTS.redisSingle)
+          .send('INCR', 'n')
+          .then((answer) => {
+            last = answer;
+          });
+      // Its receipt is forgotten by the time of the next write.
+      world.run(scheduler.now_ms + 3_000);
+      increment(busy);
+      world.run(scheduler.now_ms + SLEEP_MS);
+      links.clog(idle.number, leader.number);
+      increment(idle);
+      world.run(scheduler.now_ms + 50);
+      network.breakConnections(idle.number, leader.number);
+      links.unclog(idle.number, leader.number);
+      world.run(scheduler.now_ms + 3_000);
+      return last;
+    },
+    { door: 'redis', requestTimeout_ms: 1_000 },
+    2,
+  );
+  expect(reply).toBe(2);
+});

@@ -2,10 +2,13 @@
  * The last reading that this node has heard of each other node's monotonic clock, from cluster version 7 on. What it sends afterwards is
  * later than that reading on that very clock, however the clock of this node runs or stops (docs/internals/receipts.md).
  *
- * A call and its reply each carry their sender's reading, so a door that starts is known to the others at once.
+ * A reading is of use until a memory of receipts on its node begins after it, which takes a write or a change of the view. Only those lead
+ * to new readings, so an idle node sends none. A call and its reply each carry one.
+ *
  * Reading: node u32 | life u32 | monotonic time in ms f64
  */
-import type { Clock, Timer } from '../../../base/clock.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { Repeater } from '../../../base/repeater.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 
@@ -30,12 +33,14 @@ export class PeerClocks {
   /** Shared by all runs that leave between two readings. */
   #copy: Readings | undefined;
   readonly #asked = new Set<NodeId>();
-  #timer: Timer | undefined;
+  readonly #repeater: Repeater;
+  #isStopped = false;
 
   constructor(router: Router, clock: Clock, life: number) {
     this.#router = router;
     this.#clock = clock;
     this.#life = life;
+    this.#repeater = new Repeater(clock, ASK_INTERVAL_MS, this.#askAll);
   }
 
   start(): void {
@@ -43,15 +48,19 @@ export class PeerClocks {
       this.#take(from, request);
       respond(this.encodeOwn());
     });
-    this.#timer = this.#clock.every(ASK_INTERVAL_MS, this.#askAll);
     // A node may have started, or a tablet been split.
-    this.#router.watchTablets({ viewChanged: () => this.#clock.endOfTurn(this.#askAll) });
+    const viewChanged = (): void => {
+      this.#clock.endOfTurn(this.#askAll);
+      this.#repeater.wake();
+    };
+    this.#router.watchTablets({ viewChanged, written: () => this.#repeater.wake() });
     this.#askAll();
+    this.#repeater.wake();
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#isStopped = true;
+    this.#repeater.stop();
   }
 
   /** Later readings leave the result as it is. */
@@ -68,17 +77,21 @@ export class PeerClocks {
     return bytes;
   }
 
-  readonly #askAll = (): void => {
+  /** True when a node was left out, since it has yet to answer. */
+  readonly #askAll = (): boolean => {
     const view = this.#router.view();
-    if (this.#timer === undefined || !hasVersion(view, ClusterVersion.v0_7)) return;
-    for (const { id, connected } of view.nodes) if (connected && id !== view.self) this.#ask(id);
+    if (this.#isStopped || !hasVersion(view, ClusterVersion.v0_7)) return false;
+    const hasLeftOut = this.#asked.size > 0;
+    for (const { id, connected } of view.nodes)
+      if (connected && id !== view.self && !this.#asked.has(id)) this.#ask(id);
+    return hasLeftOut;
   };
 
   #ask(node: NodeId): void {
-    if (this.#asked.has(node)) return;
     this.#asked.add(node);
     this.#router.call(node, Service.redisClock, this.encodeOwn(), (reply) => {
       this.#asked.delete(node);
+      if (reply === null) this.#repeater.wake();
       this.#take(node, reply);
     });
   }
