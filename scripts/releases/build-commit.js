@@ -6,7 +6,14 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-export const RELEASES = { 0.1: '6207b17', 0.2: '4986816', 0.3: '3a7c31e0', 0.4: 'f191d625', 0.5: '90d49574' };
+export const RELEASES = {
+  0.1: '6207b17',
+  0.2: '4986816',
+  0.3: '3a7c31e0',
+  0.4: 'f191d625',
+  0.5: '90d49574',
+  0.6: '1950b786',
+};
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const BUILDS = join(ROOT, '.dist-commits');

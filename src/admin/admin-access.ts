@@ -28,7 +28,7 @@ import { accessTo, type RouteAccess } from './routes.ts';
 import { isOwnAccount } from './socket-owner.ts';
 
 /** Who on this machine needs neither password nor token; the option `admin-trust` says what each means. */
-export type AdminTrust = 'auto' | 'loopback' | 'owner' | 'none';
+export type AdminTrust = 'loopback' | 'owner' | 'none';
 
 export interface Admitted {
   readonly isSuperuser: boolean;
@@ -56,7 +56,7 @@ export interface AdminPolicy {
   readonly users: AdminUsers;
   /** By which this node is known, beside its addresses: lower case. */
   readonly names: ReadonlySet<string>;
-  /** `auto` when left out. */
+  /** Left out: as `trustOf` decides. */
   readonly trust?: AdminTrust | undefined;
   readonly token?: AdminToken;
   /** Whether a caller who is not trusted on this machine may form the cluster. Nobody may when it is left out. */
@@ -131,9 +131,9 @@ async function isLocal(
   );
 }
 
-/** `auto` trusts all accounts only where each of them could log in as a superuser anyway. */
-export function trustOf(trust: AdminTrust | undefined, posture: Posture): Exclude<AdminTrust, 'auto'> {
-  if (trust !== undefined && trust !== 'auto') return trust;
+/** Unless it is told otherwise, a node trusts all accounts only where each of them could log in as a superuser anyway. */
+export function trustOf(trust: AdminTrust | undefined, posture: Posture): AdminTrust {
+  if (trust !== undefined) return trust;
   return posture === 'open' || posture === 'trial' ? 'loopback' : 'owner';
 }
 

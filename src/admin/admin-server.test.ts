@@ -411,7 +411,7 @@ describe('who may ask', () => {
   // Only root can be somebody else.
   test.skipIf(process.getuid?.() !== 0 || !existsSync('/proc/net/tcp')).each([
     ['loopback', '200 200 401', 200],
-    ['auto', '401 401 401', 200],
+    [undefined, '401 401 401', 200],
     ['owner', '401 401 401', 200],
     ['none', '401 401 401', 401],
   ] as const)('--admin-trust=%s: another account gets %s for status, drain and users', async (trust, other, own) => {

@@ -69,7 +69,7 @@ export interface NodeOptions {
   readonly proxyNetworks?: readonly string[] | undefined;
   /** Names of the admin port beside the node's own, for HTTP clients that do not log in. */
   readonly adminNames?: readonly string[] | undefined;
-  /** Who on this machine uses the admin port without logging in; `auto` when left out. */
+  /** Who on this machine uses the admin port without logging in; left out, it follows from the cluster's users. */
   readonly adminTrust?: AdminTrust | undefined;
   /** Serve `POST /api/faults/*`. For tests only. */
   readonly faultInjection: boolean;

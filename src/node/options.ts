@@ -55,7 +55,7 @@ export function nodeOptionsFrom(
     peerTls: values['peer-tls'] as NodeOptions['peerTls'],
     plainClients: values['client-tls'] === 'optional',
     proxyNetworks: values['proxy-networks'],
-    adminTrust: values['admin-trust'] as NodeOptions['adminTrust'],
+    adminTrust: values['admin-trust'] === 'auto' ? undefined : (values['admin-trust'] as NodeOptions['adminTrust']),
     adminNames: values['admin-names'],
     faultInjection: values.faults,
     tablets: values.tablets,

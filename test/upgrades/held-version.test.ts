@@ -9,6 +9,7 @@ import { buildRelease, hasRelease, needsRelease } from '../support/released-buil
 import {
   check,
   command,
+  doorsOf,
   finish,
   folder,
   formCluster,
@@ -30,10 +31,11 @@ import {
   withNotes,
   write,
 } from '../support/upgraded-cluster.ts';
+import { withDoors } from '../support/with-doors.ts';
 
-const HOLD = '--hold-cluster-version=5';
+const HOLD = '--hold-cluster-version=6';
 
-const preferZones = () => command(THIS_BUILD, member(1), 'prefer-zone', 'default', 'south');
+const holdToRedis = () => command(THIS_BUILD, member(1), 'user', 'doors', 'cache', 'redis');
 
 let release: string;
 /** A restore point that this build has made while the version was held. */
@@ -43,41 +45,40 @@ test('by default no version is held, and 3 to 6 can be', () => {
   expect(OPTIONS['hold-cluster-version']).toMatchObject({ default: NEWEST_VERSION, min: 3, max: NEWEST_VERSION });
 });
 
-describe.skipIf(!hasRelease)(`a cluster of 0.5${needsRelease}`, () => {
+describe.skipIf(!hasRelease)(`a cluster of 0.6${needsRelease}`, () => {
   beforeAll(async () => {
-    release = await buildRelease('0.5');
+    release = await buildRelease('0.6');
     await formCluster(release);
   });
 
   afterAll(() => nodes.close());
 
-  test('does not finish beside a node of 0.5, whichever node is asked', async () => {
+  test('does not finish beside a node of 0.6, whichever node is asked', async () => {
     await untilBackedUp();
     await roll([0], THIS_BUILD, HOLD);
     await roll([1], THIS_BUILD);
     expect(await versionFindings(member(1))).toEqual({
       'mixed-versions': 'an older release runs on node-3',
-      'version-held': 'the cluster version is held at 5 by node-1',
+      'version-held': 'the cluster version is held at 6 by node-1',
     });
-    expect(await finish(member(1))).toMatchObject(refusal(/cannot be finished: node-3 runs Folkmoot 0\.5/));
+    expect(await finish(member(1))).toMatchObject(refusal(/cannot be finished: node-3 runs Folkmoot 0\.6/));
     expect(await finish(member(2))).toMatchObject(refusal(/cannot be finished: .* runs an older release/));
   });
 
-  test('runs this build at version 5, with the features of that version', async () => {
+  test('runs this build at version 6, with the features of that version', async () => {
     await roll([2], THIS_BUILD, HOLD);
-    const held = { clusterVersion: 5, clusterVersionHeld: true, clusterVersionHeldBy: ['node-1', 'node-3'] };
+    const held = { clusterVersion: 6, clusterVersionHeld: true, clusterVersionHeldBy: ['node-1', 'node-3'] };
     for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject(held);
     await withNotes(member(1), 'checkScores');
-    expect(await preferZones()).toMatchObject(refusal(/a list of preferred zones cannot be used while .* held at 5/));
     heldSeal = { time_ms: await untilBackedUp(), steps };
   });
 
-  test('refuses rules for logins, which 0.5 would not enforce', async () => {
-    for (const rule of ['networks admin 10.0.0.0/8', 'needs admin both', 'add service certificate'])
-      expect(await command(THIS_BUILD, member(0), 'user', ...rule.split(' '))).toMatchObject(refusal(/held at 5/));
+  test('refuses to hold a user to a door, which 0.6 would not enforce', async () => {
+    await withDoors(doorsOf(member(0)), 'admin', (redis) => redis.acl('SETUSER', 'cache', 'on', '>secret'));
+    expect(await holdToRedis()).toMatchObject(refusal(/held at 6/));
   });
 
-  test('returns to 0.5 with all data, and its backup goes on', async () => {
+  test('returns to 0.6 with all data, and its backup goes on', async () => {
     await roll([0, 1, 2], release);
     await untilBackedUp();
   });
@@ -87,14 +88,15 @@ describe.skipIf(!hasRelease)(`a cluster of 0.5${needsRelease}`, () => {
     await cp(folder('backups'), folder('held-backups'), { recursive: true });
     await Promise.all(members.map((_, node) => start(node, THIS_BUILD).ready()));
     for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject({ clusterVersion: 7 });
-    // All nodes are in one zone, so the request gets no further than this.
-    expect(await preferZones()).toMatchObject(refusal(/no node is in the zone "south"/));
+    // Release 0.6 has kept what it does not know of the user.
+    expect((await command(THIS_BUILD, member(0), 'user', 'list')).stdout).toMatch(/^cache .*only at the door redis/m);
+    expect(await holdToRedis()).toMatchObject({ code: 0 });
     await write(member(0));
     for (const at of members) await check(at);
     await untilBackedUp();
   });
 
-  test('then 0.5 stays out', async () => {
+  test('then 0.6 stays out', async () => {
     await expect.poll(() => readIdentity(new RealDisk(), nodes.dataOf(0)), POLL).toMatchObject({ clusterVersion: 7 });
     await nodes.stop(0);
     expect(await start(0, release).ended).toMatchObject(refusal(/upgraded to a newer Folkmoot/));
@@ -102,7 +104,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.5${needsRelease}`, () => {
     await nodes.kill(1, 2, 5);
   });
 
-  test('0.5 restores the backup that this build made at version 5, and refuses that of version 7', async () => {
+  test('0.6 restores the backup that this build made at version 6, and refuses that of version 7', async () => {
     const [at] = spares;
     const time = `--time=${new Date(heldSeal.time_ms).toISOString()}`;
     await startAlone(3, at, release);

@@ -21,6 +21,7 @@ test.skipIf(!hasRelease).each([
   ['0.3', ['lists NodePorts', 'makes Cluster']],
   ['0.4', []],
   ['0.5', []],
+  ['0.6', []],
 ] as const)(`programs that read, make and list the types of %s compile${needsRelease}`, async (release, known) => {
   const { programs, broken } = compilePrograms(await buildCommit(RELEASES[release]), process.cwd());
   expect(programs.length).toBeGreaterThan(100);
