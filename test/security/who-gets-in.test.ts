@@ -206,8 +206,8 @@ describe.skipIf(!hasNamespaces || !hasPostgres)(`who gets in${needsNamespaces}${
     for (const password of [BOSS.password, 'a-later-one']) {
       const node = start(server, withPassword(`--superuser-password=${password}`));
       await node.ready(DEADLINE_MS);
-      const ping = `redis-cli -h ${ADDRESS} -p 6380 --user boss --pass ${BOSS.password} ping`;
-      expect(await elsewhere.shell(ping)).toBe('PONG\n');
+      const whoAmI = `redis-cli -h ${ADDRESS} -p 6380 --user boss --pass ${BOSS.password} acl whoami`;
+      expect(await elsewhere.shell(whoAmI)).toBe('boss\n');
       await stop(node);
     }
   });
