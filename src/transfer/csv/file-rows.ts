@@ -10,9 +10,10 @@ import { type FileRecord, Misread, recordsOf } from './file-records.ts';
 import { Headers } from './headers.ts';
 import { adding, type ImportOptions } from './import-options.ts';
 import { headerLayout, isSkipped, type Layout, tableLayout } from './layout.ts';
+import { type Padding, paddingOf, withoutPadding } from './padding.ts';
 import type { Field } from './records.ts';
 import { adviceFor, inCqlSpelling, innerSpelling } from './spellings.ts';
-import { SuspectRows } from './suspect-rows.ts';
+import { isTotal, SuspectRows } from './suspect-rows.ts';
 
 export type Row = ReadonlyMap<string, Cell>;
 
@@ -33,14 +34,32 @@ export async function* rowsOf(file: InputFile, to: Destination, { warn, errorOf 
   const doubts = new Map(columns.map((column) => [column, new Doubts()]));
   const [headers, suspects] = [new Headers(to), new SuspectRows(options)];
   let layout: Layout | undefined;
+  let padding: Padding | undefined;
+  /** A row that looks like a total waits until it is known whether it is the last. */
+  let total: FileRecord | undefined;
+  const taken = (record: FileRecord, known: Layout): FileRow => {
+    suspects.add(record, known);
+    return { line: record.line, row: rowOf(record, known, to, doubts) };
+  };
   try {
-    for await (const record of recordsOf(file, options, columns.length + options.skippedColumns.length)) {
+    for await (const written of recordsOf(file, options, columns.length + options.skippedColumns.length)) {
+      const record = padding === undefined ? written : withoutPadding(written, padding, options);
       if (isBlank(record, layout ?? columns, to)) continue;
       const isHeader = headers.take(record);
       layout ??= isHeader ? headerLayout(record, to) : tableLayout(to);
-      if (isHeader) continue;
-      suspects.add(record, layout);
-      yield { line: record.line, row: rowOf(record, layout, to, doubts) };
+      if (isHeader) {
+        padding = paddingOf(record);
+        continue;
+      }
+      if (total !== undefined) yield taken(total, layout);
+      total = options.total !== 'keep' && isTotal(record) ? record : undefined;
+      if (total === undefined) yield taken(record, layout);
+    }
+    headers.refuseUnnamed();
+    if (total !== undefined) {
+      const advice = `${adding('total=skip')} to leave it out, or ?total=keep to import it as a row`;
+      if (options.total === undefined) throw new Misread(total.line, undefined, `this looks like a total; ${advice}`);
+      warn?.(`line ${total.line} looks like a total, and is left out`);
     }
     for (const warning of [...headers.findings(), ...suspects.findings()]) warn?.(warning);
     for (const [{ name }, ofColumn] of doubts) {

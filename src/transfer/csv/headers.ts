@@ -6,6 +6,9 @@ import { type Destination, isKey } from './destination.ts';
 import { type FileRecord, Misread } from './file-records.ts';
 import { adding } from './import-options.ts';
 import { columnNamed, folded, isSkipped } from './layout.ts';
+import type { Field } from './records.ts';
+import { isTotal } from './suspect-rows.ts';
+import { mayBeHeader, SAMPLE_ROWS } from './unnamed-header.ts';
 
 /** A title is so many lines at most, with one field each. */
 const TITLE_LINES_MAX = 10;
@@ -29,6 +32,9 @@ export class Headers {
   #isAtTop = true;
   /** The first line that may be a header and was taken as a row. */
   #passed: number | undefined;
+  /** Where the file shows no header and the URL says nothing: its first line that is no title, and the rows below that. */
+  #first: FileRecord | undefined;
+  readonly #below: Field[][] = [];
 
   constructor(to: Destination) {
     this.#to = to;
@@ -46,11 +52,25 @@ export class Headers {
     this.#count += 1;
     if (isHeader) this.#headerLine = record.line;
     this.#isAtTop &&= this.#count <= TITLE_LINES_MAX && record.fields.filter((field) => field !== null).length === 1;
+    if (this.#headerLine === undefined && this.#to.options.hasHeader === undefined) this.#sample(record);
     return isHeader;
+  }
+
+  /** After the last line. Throws `Misread` if the first row may be a header in other words than the table's. */
+  refuseUnnamed(): void {
+    if (this.#first === undefined || !mayBeHeader(this.#first.fields, this.#below, this.#to.columns)) return;
+    const names = this.#to.columns.map(({ name }) => name).join(', ');
+    const advice = `if it is a header, give its fields the names of the columns (${names}); otherwise ${adding('header=false')}, and the fields are taken in that order`;
+    throw new Misread(this.#first.line, undefined, `this may be a header or a row; ${advice}`);
   }
 
   findings(): string[] {
     return this.#passed === undefined ? [] : [`line ${this.#passed} looks like a header, and is imported as a row`];
+  }
+
+  #sample(record: FileRecord): void {
+    if (this.#first === undefined) this.#first = this.mayBeInTitle ? undefined : record;
+    else if (this.#below.length < SAMPLE_ROWS && !isTotal(record)) this.#below.push(record.fields);
   }
 
   #takeFirst(record: FileRecord): boolean {

@@ -10,6 +10,7 @@ const CHOICES = {
   escape: ['backslash', 'none'],
   quote: ['none'],
   header: ['true', 'false'],
+  total: ['skip', 'keep'],
   decimal: ['comma'],
   thousands: ['comma', 'point'],
   days: ['spreadsheet', 'cql'],
@@ -24,6 +25,8 @@ export interface ImportOptions {
   readonly escape: Dialect['escape'];
   readonly quote: Dialect['quote'];
   readonly hasHeader: boolean | undefined;
+  /** What to do with a last row that looks like a total. */
+  readonly total: 'skip' | 'keep' | undefined;
   /** Of a file without a byte order mark. */
   readonly encoding: string | undefined;
   readonly decimal: 'comma' | undefined;
@@ -63,6 +66,7 @@ export function importOptions(parameters: URLSearchParams): ImportOptions {
     escape: choice('escape'),
     quote: choice('quote'),
     hasHeader: header === undefined ? undefined : header === 'true',
+    total: choice('total'),
     encoding: encodingOf(parameters.get('encoding')),
     decimal: thousands === 'point' ? 'comma' : decimal,
     thousands,

@@ -223,7 +223,9 @@ test.each<[string, string, number, RegExp]>([
   ['b1,\\N,C:\\temp\nb2,\\N,', 'escape=none', 2, /^warning: .*line 1, column author.* 2 .*null=%5CN/],
   ['b1,\\N,Emma', 'escape=backslash', 1, /^warning: .*null=%5CN/],
   ['b1,\\N,"\\\\N"', 'null=\\N', 1, /^csv/],
-  ['b1,Austen,Emma\nTotal:,,1253.5\n', '', 2, /^warning: .*line 2 looks like a total/],
+  ['b1,Austen,Emma\nTotal:,,1253.5\n', 'total=keep', 2, /^csv/],
+  ['b1,Austen,Emma\nTotal:,,1253.5\n', 'total=skip', 1, /line 2 .*total.* left out/],
+  ['b1,Austen,Emma\nb2,Kipling,Kim', 'total=skip', 2, /^csv/],
   ['Total,,\nTotal Recall,Dick,Stories', '', 2, /^csv/],
 ])('a doubtful row is imported with a warning, and no other: %j %s', async (text, options, count, expected) => {
   const { rows, printed } = await load(BOOKS, text, options);
@@ -244,4 +246,47 @@ test('the refusal of a second header says how to import it as a row', async () =
   const text = 'k,author,title\nb1,Austen,Emma\nk,author,title';
   await expect(load(BOOKS, text, 'header=true')).rejects.toThrow('header=false&skip-lines=1');
   expect((await load(BOOKS, text, 'header=false&skip-lines=1')).rows).toHaveLength(2);
+});
+
+const PEOPLE = 'k text PRIMARY KEY, fullname text, postcode text, note text';
+const people = (count: number, line: (at: number) => string): string =>
+  Array.from({ length: count }, (_, at) => line(at)).join('\n');
+
+test.each([
+  ['Login name,Full name,ZIP,Remark\nanna,Anna Berg,5003,new', 1],
+  ['User login,Full Name,Post Code,Notes\nanna,Anna Berg,,new', 1],
+  ['Konto,Name,PLZ,Bemerkung\nanna,Anna Berg,5003,neu\nbob,Bob Dahl,0150,', 1],
+  ['Customers,,,\nKonto,Name,PLZ,Bemerkung\nanna,Anna Berg,5003,neu', 2],
+  ['Konto,Name,Ort,Art\nanna,Anna,Oslo,A\nbob,Bob,Bergen,B\ncarl,Carl,Molde,C', 1],
+  [
+    `konto,name,ort,art\n${people(12, (at) => `${'u'.repeat(at + 1)},${'n'.repeat(at + 1)},,${at % 2 ? 'new' : 'former'}`)}`,
+    1,
+  ],
+])('a line that fits as a header and as a row, and is unlike the rest, is asked about: %j', async (text, line) => {
+  await expect(load(PEOPLE, text)).rejects.toThrow(
+    new RegExp(`line ${line}: this may be a header or a row.*header=false`),
+  );
+  expect((await load(PEOPLE, text, 'header=false')).rows).toHaveLength(text.split('\n').length);
+});
+
+test.each([
+  'anna,Anna Berg,new,5003\nbob,Bob Dahl,old,0150\ncarl,Carl Lie,new,7010',
+  'anna,Anna Berg,new,\nbob,Bob Dahl,old,0150',
+  'anna,Anna Berg,new,Oslo\nbob,Bob Dahl,old,Bergen\ncarl,Carl Lie,new,Molde\ndora,Dora Vik,old,Oslo',
+  people(300, (at) => `user${at},Name ${at},${at % 2 ? 'new' : 'old'},${1000 + at}`),
+])('a first line that is like the rest is a row (%#)', async (text) => {
+  expect((await load(PEOPLE, text)).rows).toHaveLength(text.split('\n').length);
+});
+
+test.each([BOOKS, TEXTS])('a last row that looks like a total is asked about: %s', async (columns) => {
+  await expect(load(columns, '1,Austen,Emma\nTotal,,1253.5\n')).rejects.toThrow(/line 2: .*total=skip.*total=keep/);
+});
+
+test.each([
+  ['k, a, b\n1, Bergen, " Oslo "', ['Bergen', ' Oslo ']],
+  ['k, a, b\n1, , Oslo ', [null, 'Oslo ']],
+  ['k | a      | b\n1 | Bergen | Oslo  ', ['Bergen', 'Oslo']],
+  ['k,a,b \n1, Bergen ,Oslo ', [' Bergen ', 'Oslo ']],
+])('spaces that the header has beside its delimiters are no part of the values: %j', async (text, expected) => {
+  expect((await load(TEXTS, text)).rows).toEqual([[1, ...expected]]);
 });

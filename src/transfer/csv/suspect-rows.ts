@@ -13,14 +13,12 @@ export class SuspectRows {
   readonly #knowsNullMark: boolean;
   #nullMarks = 0;
   #firstNullMark = '';
-  #last: FileRecord | undefined;
 
   constructor({ nulls }: ImportOptions) {
     this.#knowsNullMark = nulls.includes(NULL_MARK);
   }
 
   add(record: FileRecord, layout: Layout): void {
-    this.#last = record;
     const { line, fields, sources } = record;
     if (this.#knowsNullMark || !(fields.includes(NULL_MARK) || sources.includes(NULL_MARK))) return;
     for (const [at, column] of layout.entries()) {
@@ -37,16 +35,12 @@ export class SuspectRows {
       const found = `${NULL_MARK} is imported as a text, in ${counted(this.#nullMarks, 'field')} of the file`;
       findings.push(`${this.#firstNullMark}: ${found}; if it stands for no value, ${adding('null=%5CN')}`);
     }
-    if (this.#last !== undefined && isTotal(this.#last))
-      findings.push(
-        `line ${this.#last.line} looks like a total, and is imported as a row; if it is one, delete that row`,
-      );
     return findings;
   }
 }
 
 /** Its first text is a label such as "Total". More words may follow in a line that leaves a field empty. */
-function isTotal({ fields }: FileRecord): boolean {
+export function isTotal({ fields }: FileRecord): boolean {
   const rest = TOTAL.exec(fields.find((field) => field?.trim())?.trim() ?? '')?.[1];
   return rest === '' || (rest !== undefined && fields.includes(null));
 }
