@@ -3,6 +3,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, 
 import { startDoor, type TestDoor } from '../../doors/cql/conformance/test-door.test-support.ts';
 import { WireClient } from '../../doors/cql/conformance/wire-client.test-support.ts';
 import { importCassandra } from './import-cassandra.ts';
+import { RawConnection } from './raw-connection.ts';
 import { CqlServer } from './server.ts';
 
 const SOURCE = [
@@ -123,6 +124,35 @@ describe('folkmoot import cassandra://', { timeout: 180_000 }, () => {
     for (const c of [1, 2]) await update(40, `l = l - [2], e = e - {2}, m = m - {2}, u.b = null, s = s - {${c}2}`, c);
     await copy();
     await copy();
+  });
+
+  it('asks for the lifetime of rows with only a key where a default would end them, and counts them', async () => {
+    await source.run(
+      'CREATE TABLE imported.bans (k int PRIMARY KEY, why text) WITH default_time_to_live = 100000 AND gc_grace_seconds = 77',
+      'INSERT INTO imported.bans (k) VALUES (1) USING TTL 0',
+      "INSERT INTO imported.bans (k, why) VALUES (2, 'spam') USING TTL 0",
+    );
+    onTestFinished(async () => void (await source.run('DROP TABLE imported.bans')));
+    await expect(run('imported/bans')).rejects.toMatchObject({ cure: expect.stringContaining('unknown-ttl=none') });
+    const sent = vi.spyOn(RawConnection.prototype, 'batch');
+    onTestFinished(() => sent.mockRestore());
+    for (const [choice, ttl_s] of [
+      ['none', 0],
+      ['default', 100_000],
+      ['60', 60],
+    ] as const) {
+      const lines: string[] = [];
+      expect(await run(`imported/bans?unknown-ttl=${choice}`, (line) => lines.push(line))).toBe(true);
+      expect(lines).toContainEqual(expect.stringMatching(/imported.bans: .*TTL of 1 row/));
+      const ofKey = sent.mock.calls.flatMap(([, statements]) => statements).filter(({ text }) => !text.includes('why'));
+      expect(ofKey.at(-1)?.values.at(-1)?.readInt32BE()).toBe(ttl_s);
+    }
+    expect(
+      await target.run("SELECT gc_grace_seconds FROM system_schema.tables WHERE keyspace_name = 'imported'"),
+    ).toEqual(['= 77']);
+    const lines: string[] = [];
+    await run('imported/t', (line) => lines.push(line));
+    expect(lines).toContainEqual(expect.stringMatching(/imported.t: .*TTL of 1 row.*never expire/));
   });
 
   it('goes on after a break, and over connections that are lost', async () => {

@@ -3,9 +3,12 @@
  * until everything is done, so that the note and the rows cannot be lost apart.
  */
 
+import { counted } from '../../base/count.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { quoteName, quoteString } from '../../doors/cql/language/print-expression.ts';
 import { Consistency } from '../../doors/cql/protocol/messages.ts';
+import { requireClearValues } from './clear-values.ts';
+import { type ImportParameters, importParameters } from './import-parameters.ts';
 import { type RawStatement, Refusal } from './raw-connection.ts';
 import { type ReadTarget, RowCopier } from './row-copier.ts';
 import type { CqlServer } from './server.ts';
@@ -33,6 +36,7 @@ const ROWS_AT_ONCE = 128;
 const BATCH_STATEMENTS_MAX = 10_000;
 const REFUSALS_SHOWN = 5;
 const REPORT_INTERVAL_MS = 2_000;
+const UNKNOWN_TTL = 'those with only a key, or with collections before Cassandra 5.0';
 
 /** False when something was left out, which has been printed. Closes both servers. */
 export async function importCassandra(parts: CassandraImport): Promise<boolean> {
@@ -55,32 +59,20 @@ class Importer {
   readonly #source: CqlServer;
   readonly #target: CqlServer;
   readonly #print: (line: string) => void;
-  readonly #consistency: number;
-  readonly #pageSize: number;
+  readonly #parameters: ImportParameters;
   #isWhole = true;
 
   constructor({ source, target, print }: CassandraImport) {
     this.#source = source;
     this.#target = target;
     this.#print = print;
-    const { consistency = 'QUORUM', page = '1000', ...others } = Object.fromEntries(source.parameters);
-    const level = new Map(Object.entries(Consistency)).get(consistency.toUpperCase());
-    if (level === undefined || !/^[1-9]\d{0,5}$/.test(page) || Object.keys(others).length > 0) {
-      throw new FolkmootError(
-        'OPTION_INVALID',
-        `The source cannot have the parameters ${source.parameters}.`,
-        'It takes a level and a number of rows, such as ?consistency=LOCAL_ONE&page=100.',
-      );
-    }
-    this.#consistency = level;
-    this.#pageSize = Number(page);
+    this.#parameters = importParameters(source.parameters);
   }
 
   async run(): Promise<boolean> {
     const keyspaces = await this.#keyspaces();
-    const [local] = await this.#target.json<{ cluster_name: string }>('cluster_name FROM system.local');
     // In Cassandra the same statements would delete counters for good.
-    if (local?.cluster_name !== 'Folkmoot' || this.#source.name === this.#target.name) {
+    if (!(await this.#target.isFolkmoot()) || this.#source.name === this.#target.name) {
       throw new FolkmootError(
         'BAD_REQUEST',
         `${this.#target.name} is the source itself, or no node of Folkmoot.`,
@@ -135,6 +127,7 @@ class Importer {
       this.#source.path[1],
     );
     const notes = `${quoteName(keyspace)}.${PROGRESS_TABLE}`;
+    await requireClearValues(this.#source, keyspace, names, this.#print);
     await this.#checkTypes(keyspace, types);
     for (const text of create) await this.#make(text);
     await this.#target.change(
@@ -154,8 +147,6 @@ class Importer {
   async #copyMasks(keyspace: string, { qualified, columns, name: table }: SourceTable): Promise<boolean> {
     const name = `${keyspace}.${table}`;
     const masked = columns.filter(({ mask }) => mask !== undefined);
-    if (masked.length > 0)
-      this.#print(`${name}: has masked columns; unless the source's user has UNMASK, masked values are copied`);
     for (const column of masked) {
       const alter = `ALTER TABLE ${qualified} ALTER ${column.name} MASKED WITH`;
       if (await this.#make(`${alter} ${column.mask}`)) continue;
@@ -211,17 +202,17 @@ class Importer {
     return false;
   }
 
-  async #copierOf(table: SourceTable, name: string): Promise<RowCopier> {
-    const exact = new RowCopier(table, true);
+  async #copierOf(table: SourceTable, name: string, unknownTtl_s: number): Promise<RowCopier> {
+    const exact = new RowCopier(table, true, unknownTtl_s);
     if ((await refusalOf(this.#source.run((connection) => connection.prepare(exact.select)))) === null) return exact;
-    this.#print(
-      `${name}: the source tells no times of collections; they get the time of the import and the table's default TTL`,
-    );
-    return new RowCopier(table, false);
+    this.#print(`${name}: the source tells no times of collections; they get the time of the import`);
+    return new RowCopier(table, false, unknownTtl_s);
   }
 
   async #copyTable(table: SourceTable, name: string, notes: string, id: string): Promise<void> {
-    const copier = await this.#copierOf(table, name);
+    const { consistency, pageSize, unknownTtl } = this.#parameters;
+    const unknownTtl_s = unknownTtl === 'default' ? table.defaultTtl_s : (unknownTtl ?? 0);
+    const copier = await this.#copierOf(table, name, unknownTtl_s);
     const job = `${this.#source.name} ${id}`;
     const [noted] = await this.#target.json<Progress>(
       `next, copied, refused, done FROM ${notes} WHERE job = ${quoteString(job)}`,
@@ -230,11 +221,14 @@ class Importer {
     if (progress.next !== null) this.#print(`${name}: going on after ${progress.copied} rows`);
     const read = await this.#readerOf(table);
     let reported_ms = Number.NEGATIVE_INFINITY;
+    let ofUnknownTtl = 0;
     while (!progress.done) {
       const from = progress.next === null ? null : Buffer.from(progress.next.slice(2), 'hex');
       const { rows, next } = await this.#source.run((connection) =>
-        connection.page(copier.select, this.#consistency, this.#pageSize, from),
+        connection.page(copier.select, consistency, pageSize, from),
       );
+      ofUnknownTtl += rows.filter((row) => copier.hasUnknownTtl(row)).length;
+      if (ofUnknownTtl > 0 && table.defaultTtl_s > 0 && unknownTtl === undefined) throw ttlNeeded(name, table);
       const refusals = await this.#write(
         table,
         rows.map((row, at) => () => copier.statements(row, rows[at - 1], read)),
@@ -250,6 +244,11 @@ class Importer {
       this.#print(`${name}: ${progress.copied} rows so far`);
     }
     if (progress.refused > 0) this.#isWhole = false;
+    if (ofUnknownTtl > 0) {
+      const fate = unknownTtl_s === 0 ? 'never expire' : `expire in ${unknownTtl_s} s`;
+      const rows = `${counted(ofUnknownTtl, 'row')}${noted === undefined ? '' : ' of this run'}`;
+      this.#print(`warning: ${name}: the source does not tell the TTL of ${rows} (${UNKNOWN_TTL}); here they ${fate}`);
+    }
     this.#print(
       `${name}: ${progress.copied} ${progress.copied === 1 ? 'row' : 'rows'} copied${progress.refused > 0 ? `, ${progress.refused} left out` : ''}`,
     );
@@ -283,6 +282,15 @@ class Importer {
     }
     return refusals;
   }
+}
+
+/** Either guess could be wrong: the default would end a permanent row, and none would keep a ban for ever. */
+function ttlNeeded(name: string, { defaultTtl_s }: SourceTable): FolkmootError {
+  return new FolkmootError(
+    'OPTION_INVALID',
+    `${name} has a default TTL, and the source does not tell the TTL of some rows (${UNKNOWN_TTL}).`,
+    `Add ?unknown-ttl=none to the source's URL to keep them for ever, ?unknown-ttl=default for ${defaultTtl_s} s from now, or a number of seconds. The import goes on from here.`,
+  );
 }
 
 /** Servers differ in where they show it. */

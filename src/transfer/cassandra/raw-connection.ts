@@ -36,6 +36,9 @@ export class Refusal extends Error {
   }
 }
 
+/** The rows are not those that were prepared. A new connection prepares them again. */
+export class OtherColumns extends ConnectionLost {}
+
 const QueryFlag = { values: 0x01, skipMetadata: 0x02, pageSize: 0x04, pagingState: 0x08 } as const;
 const RowsFlag = { oneTable: 0x01, hasMore: 0x02, noMetadata: 0x04 } as const;
 const BatchType = { unlogged: 1, counter: 2 } as const;
@@ -51,16 +54,13 @@ export class RawConnection extends FrameConnection {
   }
 
   async columnsOf(table: string): Promise<RawColumn[]> {
-    const body = await this.#query(`SELECT * FROM ${table} LIMIT 1`);
-    const isOneTable = (body.int() & RowsFlag.oneTable) !== 0;
-    return Array.from({ length: body.int() }, (_, at) => {
-      if (at === 0 || !isOneTable) {
-        // Keyspace and table.
-        body.string();
-        body.string();
-      }
-      return { name: body.string(), type: readOption(body) };
-    });
+    return readColumns(await this.#query(`SELECT * FROM ${table} LIMIT 1`));
+  }
+
+  /** Of a statement that is answered in one page, such as LIST. Cassandra answers an empty list without columns. */
+  async rowsOf(text: string): Promise<Cell[][]> {
+    const body = await this.#query(text);
+    return body.left === 0 ? [] : readRows(body, readColumns(body).length);
   }
 
   #query(text: string): Promise<Answer['body']> {
@@ -92,8 +92,9 @@ export class RawConnection extends FrameConnection {
     const flags = body.int();
     const length = body.int();
     const next = (flags & RowsFlag.hasMore) === 0 ? null : body.bytes();
-    if ((flags & RowsFlag.noMetadata) === 0) throw new ConnectionLost(false, 'the columns of a table have changed');
-    return { rows: Array.from({ length: body.int() }, () => Array.from({ length }, () => body.bytes())), next };
+    if ((flags & RowsFlag.noMetadata) === 0)
+      throw new OtherColumns(false, 'the columns of a table have changed, or are masked');
+    return { rows: readRows(body, length), next };
   }
 
   async batch(type: keyof typeof BatchType, statements: readonly RawStatement[]): Promise<void> {
@@ -132,4 +133,20 @@ export class RawConnection extends FrameConnection {
     answer.body.int();
     return answer.body;
   }
+}
+
+function readColumns(body: Answer['body']): RawColumn[] {
+  const isOneTable = (body.int() & RowsFlag.oneTable) !== 0;
+  return Array.from({ length: body.int() }, (_, at) => {
+    if (at === 0 || !isOneTable) {
+      // Keyspace and table.
+      body.string();
+      body.string();
+    }
+    return { name: body.string(), type: readOption(body) };
+  });
+}
+
+function readRows(body: Answer['body'], length: number): Cell[][] {
+  return Array.from({ length: body.int() }, () => Array.from({ length }, () => body.bytes()));
 }

@@ -14,7 +14,7 @@ import { fourBytes } from '../../doors/cql/types/functions/native.ts';
 import type { RawStatement } from './raw-connection.ts';
 import { namesOf, ofKind, type SourceColumn, type SourceTable } from './source-schema.ts';
 
-/** The values for `USING TIMESTAMP ? AND TTL ?`. Unset where the source does not tell: now, and the table's default. */
+/** The values for `USING TIMESTAMP ? AND TTL ?`. Unset where the source does not tell. */
 type Times = readonly [stamp: Buffer | undefined, ttl: Buffer | undefined];
 
 const UNKNOWN: Times = [undefined, undefined];
@@ -34,9 +34,12 @@ export class RowCopier {
   /** Where a column's value stands in a row; its write time and time to live follow, if it is among `#timed`. */
   readonly #places = new Map<SourceColumn, number>();
   readonly #timed: ReadonlySet<SourceColumn>;
+  /** What stands for `UNKNOWN` in a row that is inserted: now, and the chosen TTL. */
+  readonly #assumed: Times;
 
   /** `hasPartTimes`: the source tells the times of elements, as Cassandra does since 5.0. */
-  constructor(table: SourceTable, hasPartTimes: boolean) {
+  constructor(table: SourceTable, hasPartTimes: boolean, unknownTtl_s: number) {
+    this.#assumed = [undefined, fourBytes(unknownTtl_s)];
     this.#table = table;
     const others = table.isCounter ? [] : [...ofKind(table.columns, 'static'), ...ofKind(table.columns, 'regular')];
     this.#timed = new Set(others.filter(({ parts }) => hasPartTimes || parts === null));
@@ -74,6 +77,16 @@ export class RowCopier {
     const writes = await this.#writes(row, key, ofKind(columns, 'regular'), read);
     if (writes.length === 0 && !this.#table.isCounter) writes.push(this.#insert(key, [], [], UNKNOWN));
     return [...statics, ...writes];
+  }
+
+  /** No query tells the TTL of a row that has only its key, nor, before Cassandra 5.0, that of an unfrozen collection. */
+  hasUnknownTtl(row: readonly Cell[]): boolean {
+    const { columns, isCounter } = this.#table;
+    if (isCounter) return false;
+    const given = columns.filter((column) => this.#cell(row, column) !== null);
+    if (given.some((column) => column.parts !== null && !this.#timed.has(column))) return true;
+    const isRow = ofKind(given, 'clustering').length > 0 || ofKind(columns, 'clustering').length === 0;
+    return isRow && ofKind(given, 'regular').length === 0;
   }
 
   #cell(row: readonly Cell[], column: SourceColumn, offset = 0): Cell {
@@ -135,7 +148,7 @@ export class RowCopier {
   ): RawStatement {
     const all = [...key.columns, ...columns];
     const text = `INSERT INTO ${this.#table.qualified} (${namesOf(all)}) VALUES (${all.map(() => '?').join(', ')}) ${USING}`;
-    return { text, values: [...key.values, ...values, ...times] };
+    return { text, values: [...key.values, ...values, ...(times === UNKNOWN ? this.#assumed : times)] };
   }
 
   #counter(key: Key, { name }: SourceColumn, value: Buffer): RawStatement[] {

@@ -20,6 +20,7 @@ export class CqlServer {
   readonly name: string;
   /** Keyspace and table, as far as they are given. */
   readonly path: readonly string[];
+  readonly user: string;
   readonly parameters: URLSearchParams;
   readonly #open: () => RawConnection;
   #connection: RawConnection | undefined;
@@ -41,6 +42,7 @@ export class CqlServer {
       };
       this.name = `${url.hostname}:${port}`;
       this.path = url.pathname.split('/').filter((part) => part !== '');
+      this.user = options.user;
       this.parameters = url.searchParams;
       this.#open = () => new RawConnection(url.hostname.replace(/^\[|\]$/g, ''), port, options);
     } catch (error) {
@@ -78,6 +80,11 @@ export class CqlServer {
       from = page.next;
     } while (from !== null);
     return rows;
+  }
+
+  async isFolkmoot(): Promise<boolean> {
+    const [local] = await this.json<{ cluster_name: string }>('cluster_name FROM system.local');
+    return local?.cluster_name === 'Folkmoot';
   }
 
   change(text: string): Promise<void> {

@@ -23,6 +23,8 @@ export interface SourceTable {
   /** Those of the key in its order. */
   readonly columns: readonly SourceColumn[];
   readonly isCounter: boolean;
+  /** 0 for none. */
+  readonly defaultTtl_s: number;
   /** Masked columns get the default mask, which stays if the target refuses their own. */
   readonly create: string;
   /** Its indexes and views. */
@@ -37,7 +39,13 @@ export interface SourceKeyspace {
 }
 
 interface SchemaRows {
-  tables: { table_name: string; flags: string[] | null; comment: string | null; default_time_to_live: number };
+  tables: {
+    table_name: string;
+    flags: string[] | null;
+    comment: string | null;
+    default_time_to_live: number;
+    gc_grace_seconds: number;
+  };
   columns: {
     table_name: string;
     column_name: string;
@@ -54,7 +62,7 @@ interface SchemaRows {
 export async function readKeyspace(source: CqlServer, keyspace: string): Promise<SourceKeyspace> {
   const read = <Name extends keyof SchemaRows>(name: Name, columns: string): Promise<SchemaRows[Name][]> =>
     source.json(`${columns} FROM system_schema.${name} WHERE keyspace_name = ${quoteString(keyspace)}`);
-  const tables = await read('tables', 'table_name, flags, comment, default_time_to_live');
+  const tables = await read('tables', 'table_name, flags, comment, default_time_to_live, gc_grace_seconds');
   const columns = await read('columns', 'table_name, column_name, kind, position, type, clustering_order');
   const types = await read('types', 'type_name, field_names, field_types');
   const indexes = await read('indexes', 'table_name, index_name, options');
@@ -132,9 +140,17 @@ function sourceTable(
     ...orderOf(columns),
     `comment = ${quoteString(row.comment ?? '')}`,
     `default_time_to_live = ${row.default_time_to_live}`,
+    `gc_grace_seconds = ${row.gc_grace_seconds}`,
   ];
   const create = `CREATE TABLE IF NOT EXISTS ${qualified} (${definitions.join(', ')}, ${keyOf(columns)}) WITH ${options.join(' AND ')}`;
-  return { name: row.table_name, qualified, columns, isCounter: flags.includes('counter'), create };
+  return {
+    name: row.table_name,
+    qualified,
+    columns,
+    isCounter: flags.includes('counter'),
+    defaultTtl_s: row.default_time_to_live,
+    create,
+  };
 }
 
 function indexStatement({ index_name, options }: SchemaRows['indexes'], table: string): string {

@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { counted } from '../../base/count.ts';
 import { Consistency } from '../../doors/cql/protocol/messages.ts';
 import type { Cell } from '../../doors/cql/types/composite.ts';
+import { requireClearValues } from '../cassandra/clear-values.ts';
 import type { RawPage } from '../cassandra/raw-connection.ts';
 import type { CqlServer } from '../cassandra/server.ts';
 import { writeWhole } from '../whole-file.ts';
@@ -28,6 +29,10 @@ export async function exportCsv(server: CqlServer, path: string, print: (line: s
       from = next;
     } while (from !== null);
   }
-  await withTable(server, (table) => writeWhole(path, (file) => writeFile(file, pages(table), { flush: true })));
+  await withTable(server, async (table) => {
+    const [keyspace = '', ...names] = server.path;
+    await requireClearValues(server, keyspace, names, print);
+    await writeWhole(path, (file) => writeFile(file, pages(table), { flush: true }));
+  });
   print(`${server.path.join('.')}: ${counted(written, 'row')} written to ${path}`);
 }
