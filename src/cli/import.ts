@@ -28,7 +28,7 @@ const fromCsv: Importer = async ({ argument, options, print }) => {
 };
 
 const fromDump: Importer = async ({ argument, options, print }) => {
-  await importDump(argument, { url: options.to ?? '', password: options['target-password'] }, print);
+  await importDump(argument, { url: options.to ?? '', password: options['target-password'] }, print, options.force);
   return true;
 };
 
@@ -71,7 +71,7 @@ function importerOf({ argument, options: { to } }: CommandContext): Importer | u
 export const importCommand: Command = {
   name: 'import',
   summary: 'copy another database into a cluster',
-  details: `Copies data from another database, or from a file, into a running cluster. From a running Cassandra it copies the schema and the rows, with their write times and TTLs. From a running Redis or Valkey it copies keys and functions, and then compares both sides. With --follow it keeps copying changes from Redis until Ctrl-C, and waits if either side is unreachable. If a copy from a running database is interrupted, run the same command again and it resumes. The exit code is 1 if anything was left out.
+  details: `Copies data from another database, or from a file, into a running cluster. From a running Cassandra it copies the schema and the rows, with their write times and TTLs. From a running Redis or Valkey it copies keys and functions, and then compares both sides. With --follow it keeps copying changes from Redis until Ctrl-C, and waits if either side is unreachable. If a copy from a running database is interrupted, run the same command again and it resumes. From an archive of pg_dump it creates the database, if that is missing. The exit code is 1 if anything was left out.
 
   folkmoot import redis://old-host --follow
   folkmoot import redis://node-1:6380 --to redis://old-host:6379 --follow

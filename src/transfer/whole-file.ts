@@ -12,7 +12,7 @@ const ENDING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
  */
 export async function writeWhole(
   path: string,
-  write: (temporary: string, stop: AbortSignal) => Promise<void>,
+  write: (temporary: string, stop: AbortSignal) => Promise<unknown>,
 ): Promise<void> {
   const target = resolve(path);
   const stopping = new AbortController();

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -301,6 +301,50 @@ describe.skipIf(!hasPostgres)(`unmodified clients of the gateway${needsPostgres}
       await importDump(each, database, quiet);
       expect((await psql(database.url, 'SELECT n FROM moved_a', 'DROP TABLE moved_a, moved_b')).stdout).toContain('7');
     }
+  });
+
+  test('folkmoot import creates a missing database as the dump has it, and names the differences of an existing one', async () => {
+    const at = (name: string) => ({ url: `postgres://postgres@127.0.0.1:${door.port}/${name}`, password: PASSWORD });
+    await psql(
+      place(),
+      `CREATE DATABASE "Old; shop" OWNER anna TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'sv' ENCODING 'UTF8'`,
+      `ALTER DATABASE "Old; shop" SET timezone = 'Europe/Oslo'`,
+      `ALTER DATABASE "Old; shop" SET search_path = app, "it's;"`,
+      `ALTER ROLE anna IN DATABASE "Old; shop" SET work_mem = '7MB'`,
+      `COMMENT ON DATABASE "Old; shop" IS 'a;\n\\! b -- DATABASE c'`,
+      `REVOKE CONNECT ON DATABASE "Old; shop" FROM PUBLIC`,
+      'CREATE DATABASE made',
+      `ALTER DATABASE made SET datestyle = 'German'`,
+    );
+    const [old, file] = [at('Old%3B%20shop'), join(folder, 'shop.dump')];
+    await psql(
+      old.url,
+      'CREATE SCHEMA app',
+      "CREATE TABLE app.names AS SELECT unnest(ARRAY['Zoe', 'Åsa', 'bo', 'Ärla']) AS name",
+    );
+    await exportDump(old, file, () => undefined);
+    const facts = async (url: string): Promise<string> => {
+      const ofDatabase = `SELECT datdba, ARRAY(SELECT unnest(datacl)::text ORDER BY 1), shobj_description(oid, 'pg_database'),
+        (SELECT array_agg(setconfig::text ORDER BY setrole) FROM pg_db_role_setting WHERE setdatabase = d.oid)
+        FROM pg_database d WHERE datname = current_database()`;
+      return (await psql(url, 'SELECT name FROM names ORDER BY 1', 'SHOW timezone', ofDatabase)).stdout;
+    };
+    await importDump(file, at('New'), () => undefined);
+    expect(await facts(at('New').url)).toBe(await facts(old.url));
+
+    const printed: string[] = [];
+    const print = (line: string): number => printed.push(line);
+    await expect(importDump(file, at('made'), print)).rejects.toMatchObject({
+      cure: expect.stringContaining('--force'),
+    });
+    for (const part of ["ICU_LOCALE = 'sv'", 'Europe/Oslo', 'search_path', 'work_mem', 'REVOKE CONNECT', 'German'])
+      expect(printed).toContainEqual(expect.stringContaining(part));
+    await importDump(file, at('made'), print, true);
+    expect(printed).toContainEqual(expect.stringMatching(/^warning: .*Europe\/Oslo/));
+
+    writeFileSync(file, readFileSync(file).subarray(0, -20));
+    await expect(importDump(file, at('cut'), () => undefined)).rejects.toThrow('pg_restore');
+    expect((await psql(place(), "SELECT count(*) FROM pg_database WHERE datname = 'cut'")).stdout).toBe('0\n');
   });
 
   test('folkmoot export and import say that CSV is a job for psql', async () => {

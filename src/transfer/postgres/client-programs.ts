@@ -1,0 +1,79 @@
+/** Runs PostgreSQL's own programs as clients of the door. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import type { Readable } from 'node:stream';
+import { buffer, text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { decodeText } from '../../base/decode-text.ts';
+import { FolkmootError } from '../../base/errors.ts';
+
+const REASON_CHARS_MAX = 1_000;
+
+export interface Database {
+  readonly url: string;
+  /** Where the URL has none. */
+  readonly password: string | undefined;
+}
+
+export interface RunOptions {
+  /** What it connects to. */
+  readonly database?: Database;
+  /** A file descriptor, or bytes of which it need not read all. */
+  readonly input?: number | AsyncIterable<Buffer> | Iterable<string> | undefined;
+  readonly stop?: AbortSignal;
+}
+
+/** Resolves with what the program has printed, and rejects with its first error. */
+export async function run(program: string, list: readonly string[], options: RunOptions): Promise<string> {
+  const { database, input = 'ignore', stop } = options;
+  const connection = database === undefined ? undefined : withoutPassword(database);
+  const password = connection?.password;
+  const child = spawn(program, connection ? ['--no-password', `--dbname=${connection.url}`, ...list] : list, {
+    env: password === undefined ? process.env : { ...process.env, PGPASSWORD: password },
+    signal: stop,
+    stdio: [typeof input === 'object' ? 'pipe' : input, 'pipe', 'pipe'],
+  });
+  // The exit code tells whether the program has had enough of it.
+  if (typeof input === 'object' && child.stdin !== null) pipeline(input, child.stdin).catch(() => undefined);
+  const ended = Promise.all([buffer(child.stdout as Readable), text(child.stderr as Readable), once(child, 'exit')]);
+  const [printed, said, [code]] = await ended.catch((cause: unknown) => {
+    const cure = "Install PostgreSQL's client programs (Debian: postgresql-client), and put them on PATH.";
+    throw new FolkmootError('NOT_FOUND', `${program} cannot be run`, cure, { cause });
+  });
+  if (code === 0) return decodeText(printed);
+  const reason = said
+    .slice(Math.max(0, said.search(/^.*error:/im)))
+    .replace(/\s+/g, ' ')
+    .trim();
+  const cure = 'Remove the cause and run the command again.';
+  throw new FolkmootError('BAD_REQUEST', reason.slice(0, REASON_CHARS_MAX) || `${program} failed`, cure);
+}
+
+/** The name of the database, as libpq takes it from the URL. */
+export function nameOf(database: Database): string {
+  const { searchParams, pathname, username } = new URL(withoutPassword(database).url);
+  return searchParams.get('dbname') ?? decodeURIComponent(pathname.slice(1) || username);
+}
+
+/** The database of the same server from which others are created and dropped. */
+export function maintenanceDatabase({ url: text, password }: Database): Database {
+  const url = new URL(text);
+  url.pathname = '/postgres';
+  if (url.searchParams.has('dbname')) url.searchParams.delete('dbname');
+  return { url: url.href, password };
+}
+
+/** Others on the machine can read a program's arguments. */
+function withoutPassword(database: Database): Database {
+  try {
+    const url = new URL(database.url);
+    if (url.hostname === '') throw new URIError();
+    const password = decodeURIComponent(url.password) || database.password;
+    url.password = '';
+    url.username ||= 'postgres';
+    return { url: url.href, password };
+  } catch {
+    const cure = 'Write postgres://[USER[:PASSWORD]@]HOST[:PORT]/DATABASE.';
+    throw new FolkmootError('OPTION_INVALID', 'The address is not the URL of a database.', cure);
+  }
+}
