@@ -3,7 +3,7 @@ import type { NodeStatus } from '../src/admin/cluster-status.ts';
 import type { DoorName } from '../src/admin/console-api.ts';
 import { formatAddress } from '../src/base/network.ts';
 import type { PortName } from '../src/base/ports.ts';
-import { shellLine } from './format.ts';
+import { shellLine } from '../src/base/shell-line.ts';
 
 const CA = 'ca.crt';
 

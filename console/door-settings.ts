@@ -1,7 +1,7 @@
 /** The settings of the Redis and CQL doors that hold for the whole cluster. They go through the doors, with the user's rights. */
 import type { DoorName } from '../src/admin/console-api.ts';
+import { shellLine } from '../src/base/shell-line.ts';
 import type { Action } from './actions.ts';
-import { shellLine } from './format.ts';
 import { query, redis, rowsOf } from './pages/data/queries.ts';
 import { bytesOf } from './redis-text.ts';
 

@@ -1,5 +1,6 @@
 /** Numbers with their units, and times in the browser's zone. */
 import type { DoorName } from '../src/admin/console-api.ts';
+import { shellLine } from '../src/base/shell-line.ts';
 
 export const DOOR_TITLES: Readonly<Record<DoorName, string>> = { redis: 'Redis', cql: 'CQL', postgres: 'SQL' };
 export const DOORS = Object.keys(DOOR_TITLES) as readonly DoorName[];
@@ -69,14 +70,6 @@ export function listed(names: readonly string[]): string {
 /** For the node's messages, which begin in lower case. A node's name is left as it is. */
 export function capitalised(text: string): string {
   return text.replace(/^[a-z](?=[a-z]*\s)/, (letter) => letter.toUpperCase());
-}
-
-/** A command that can be pasted into a shell, whatever the names in it are. */
-export function shellLine(...words: readonly (string | number)[]): string {
-  return words
-    .map(String)
-    .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`))
-    .join(' ');
 }
 
 export function commandLine(...words: readonly (string | number)[]): string {

@@ -35,6 +35,12 @@ test('doctor names the order of the zones, and its cure keeps that', () => {
   ]);
 });
 
+test('the cure quotes a zone that a shell would take for two', () => {
+  const nodes = ['eu west', 'b'].map((zone, at) => ({ id: at + 1, zone, alive: true }));
+  const status = { nodes, tablets: [{ leader: 2 }], preferredZone: 'eu west', preferredZones: ['eu west', 'b'] };
+  expect([...preferredZoneFindings({ status } as unknown as Checkup)][0]?.cure).toContain("prefer-zone 'eu west' b");
+});
+
 test.each([
   {},
   { zone: ['a'] },

@@ -2,6 +2,7 @@
 
 import { count } from '../base/count.ts';
 import { listed } from '../base/listed.ts';
+import { shellLine } from '../base/shell-line.ts';
 import { zonesOf, zonesText } from '../cluster/metadata/zone-order.ts';
 import { type ClusterStatus, type NodeStatus, postgresGroupsOf } from './cluster-status.ts';
 import type { Checkup, Finding } from './doctor/checkup.ts';
@@ -40,7 +41,7 @@ function cureOf(status: ClusterStatus): string {
   const unable = inZone.flatMap((node) => (hindranceOf(node) === '' ? [] : `${node.name} is ${hindranceOf(node)}`));
   if (unable.length > 0) return `Bring the zone's nodes back into service: ${listed(unable)}.`;
   if (tablets.some(({ leader }) => isOutside(status, leader)))
-    return `Tablets return once they have a replica there, which takes room and balancing. "folkmoot prefer-zone ${zonesOf(status).join(' ')}" also brings those that were placed by hand.`;
+    return `Tablets return once they have a replica there, which takes room and balancing. "folkmoot prefer-zone ${shellLine(...zonesOf(status))}" also brings those that were placed by hand.`;
   return inZone.some(({ ports }) => ports.postgres !== 0)
     ? `SQL returns once a standby there has caught up. If it does not, run "folkmoot pg switchover NODE", which says what is in the way. ${SWITCHOVER_LOSS}`
     : 'No node there runs PostgreSQL: start one with it, or run "folkmoot prefer-zone none".';

@@ -60,7 +60,7 @@ export interface CommandContext {
   warn(text: string): void;
   /** Reads the options again, config file included. */
   reload(): Promise<OptionValues>;
-  /** One line on stdout: the command's own output. Everything else goes to stderr. */
+  /** One line on stdout: the command's own output. Everything else goes to stderr. Control characters are escaped, line breaks too, except in JSON. */
   print(line: string): void;
 }
 

@@ -57,8 +57,10 @@ export async function groups(client: AdminClient, [action]: readonly string[], c
     ]);
     const columns = ['group', 'state', 'primary', 'standbys', 'databases'].map((title) => left(title));
     for (const line of table(columns, rows)) print(line);
-    if (move !== undefined && move.phase !== 'done')
-      print(`\nmove of ${move.database} from group ${move.from} to ${move.to}: ${progressOf(move)}`);
+    if (move !== undefined && move.phase !== 'done') {
+      print('');
+      print(`move of ${move.database} from group ${move.from} to ${move.to}: ${progressOf(move)}`);
+    }
   }
   return all.every(({ availability }) => availability === 'serving') ? ExitCode.ok : ExitCode.failed;
 }

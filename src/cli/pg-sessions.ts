@@ -20,7 +20,8 @@ export async function listSessions(
     ...FIELDS.map((field) => each[field]),
     String(each.backendPid ?? ''),
   ]);
-  print(options.json ? JSON.stringify(sessions, undefined, 2) : table(columns, rows).join('\n'));
+  if (options.json) print(JSON.stringify(sessions, undefined, 2));
+  else for (const line of table(columns, rows)) print(line);
   return ExitCode.ok;
 }
 

@@ -72,10 +72,11 @@ async function showStatus(client: AdminClient, _words: readonly string[], { opti
   const shown = given.has('group') || options.json ? [chosen] : all;
   if (options.json) print(JSON.stringify(all.length > 1 ? chosen : status.postgres, undefined, 2));
   else {
-    const texts = shown.map((group) =>
-      groupLines(group, all.length > 1 ? `, group ${group.id}` : '', absenceIn(status)).join('\n'),
-    );
-    print([...cutOffLines(status), texts.join('\n\n')].join('\n'));
+    const lines = shown.flatMap((group) => [
+      '',
+      ...groupLines(group, all.length > 1 ? `, group ${group.id}` : '', absenceIn(status)),
+    ]);
+    for (const line of [...cutOffLines(status), ...lines.slice(1)]) print(line);
   }
   return shown.every(({ availability }) => availability === 'serving') ? ExitCode.ok : ExitCode.failed;
 }

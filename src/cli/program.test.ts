@@ -4,6 +4,7 @@ import { VERSION } from '../base/package.ts';
 import type { Command, CommandContext } from './command.ts';
 import { COMMANDS } from './commands.ts';
 import { runCommandLine } from './program.ts';
+import { left, table } from './table.ts';
 
 async function run(args: string[], environment: Record<string, string> = {}, commands?: readonly Command[]) {
   let out = '';
@@ -136,5 +137,37 @@ describe('a command', () => {
         )
       ).code,
     ).toBe(1);
+  });
+});
+
+describe('names that users have chosen', () => {
+  const name = 'å\u001b[2J\u009b\r\nforged';
+  const shown = 'å\\u001b[2J\\u009b\\r\\nforged';
+
+  test('reach the terminal escaped, in output, warnings and errors', async () => {
+    const commands = probe('status', async ({ print, warn }) => {
+      print(name);
+      warn(name);
+      throw new FolkmootError('CONFLICT', name, name);
+    });
+    expect(await run(['status'], {}, commands)).toEqual({
+      code: 1,
+      out: `${shown}\n`,
+      err: `folkmoot status: warning: ${shown}\nfolkmoot status: ${shown}\n  ${shown}\n`,
+    });
+  });
+
+  test('keep their exact value in JSON', async () => {
+    const commands = probe('status', async ({ print }) => {
+      print(JSON.stringify({ name }, undefined, 2));
+      return 0;
+    });
+    const { out } = await run(['status', '--json'], {}, commands);
+    expect([JSON.parse(out), out.includes('\u009b')]).toEqual([{ name }, false]);
+  });
+
+  test('keep the columns of a table in line', () => {
+    const lines = table([left('user'), left('x')], [[name, 'x']]);
+    expect(lines).toEqual([`${'user'.padEnd(shown.length)}  x`, `${shown}  x`]);
   });
 });

@@ -9,6 +9,7 @@ import { plain } from '../base/option-values.ts';
 import { CLIENT, type OptionSpec, runsNodes } from '../base/options/option-spec.ts';
 import { defaultOf, environmentName, namesOf, type OptionName, optionsOf } from '../base/options.ts';
 import { VERSION } from '../base/package.ts';
+import { printable, printableLines } from '../base/printable.ts';
 import { loadOptions } from '../node/options.ts';
 import { refuseHelpAsPath, refuseSlips } from './argument-slips.ts';
 import {
@@ -61,7 +62,7 @@ export async function runCommandLine(
     return exitCode;
   } catch (error) {
     if (error instanceof FolkmootError) {
-      output.err(`folkmoot ${args[0]}: ${error.message}\n  ${error.cure}\n`);
+      output.err(errorLines(`folkmoot ${args[0]}: ${printable(error.message)}`, error.cure));
       return ExitCode.usage;
     }
     if (!(error instanceof CommanderError)) throw error;
@@ -92,7 +93,11 @@ function usageLines(message: string, help: string): string {
   const [first = '', hint = ''] = message.replace(/^(error: too many arguments.*? but got \d+):.*/s, '$1.').split('\n');
   const cause = first.replace(/^error: /, '');
   const cure = hint.replace(/^\((.*)\)$/, '$1') || `See ${help}.`;
-  return `folkmoot: ${cause}\n  ${cure}\n`;
+  return errorLines(`folkmoot: ${printable(cause)}`, cure);
+}
+
+function errorLines(firstLine: string, cure: string): string {
+  return `${firstLine}\n  ${printable(cure)}\n`;
 }
 
 function addCommand(
@@ -195,7 +200,7 @@ async function runCommand(
     (CLIENT.includes(command.name) ? loadClientOptions : loadOptions)(command.name, flags, environment);
   try {
     const { values, given, warnings } = await load();
-    const warn = (text: string): void => output.err(`folkmoot ${command.name}: warning: ${text}\n`);
+    const warn = (text: string): void => output.err(`folkmoot ${command.name}: warning: ${printable(text)}\n`);
     if (!runsNodes(command.name)) warnings.forEach(warn);
     refuseHelpAsPath(command, words);
     const context: CommandContext = {
@@ -206,14 +211,17 @@ async function runCommand(
       warnings,
       warn,
       reload: async () => (await load()).values,
-      print: (line) => output.out(`${line}\n`),
+      // JSON has escaped the line breaks in its strings.
+      print: (line) => output.out(`${values.json ? printableLines(line) : printable(line)}\n`),
     };
     return await command.run(context);
   } catch (error) {
     const { code, text, cure } = describeError(error);
-    output.err(`folkmoot ${command.name}: ${text}\n  ${cure}\n`);
+    // The error of a node that a command has launched ends with lines of that node's log.
+    const quotesLog = code === 'NODE_ENDED' || command.name === 'demo' || command.name === 'verify';
+    output.err(errorLines(`folkmoot ${command.name}: ${quotesLog ? printableLines(text) : printable(text)}`, cure));
     const debug = (flags['log-level'] ?? environment[environmentName('log-level')]) === 'debug';
-    if (debug && error instanceof Error) output.err(`${error.stack}\n${causes(error)}`);
+    if (debug && error instanceof Error) output.err(printableLines(`${error.stack}\n${causes(error)}`));
     const usage = code === 'OPTION_INVALID' || code === 'OPTION_UNKNOWN' || code === 'CONFIG_FILE';
     return usage ? ExitCode.usage : (command.errorCode ?? ExitCode.failed);
   }

@@ -1,6 +1,7 @@
 /** `folkmoot recover NODE...`: makes a working cluster of the survivors of one that has lost its majority for good. */
 
 import { FolkmootError } from '../base/errors.ts';
+import { shellLine } from '../base/shell-line.ts';
 import { readMember } from '../cluster/membership/clone.ts';
 import type { Identity } from '../cluster/membership/identity.ts';
 import { markSurvivor } from '../cluster/membership/recovery/mark-folder.ts';
@@ -101,7 +102,7 @@ function requireFolders(all: readonly Found[], survivors: readonly NodeId[]): vo
   throw new FolkmootError(
     'OPTION_INVALID',
     `${folder} has no folder of ${lost.map(({ name }) => name).join(', ')}`,
-    `Put that back. If it is lost, run "folkmoot recover ${rest.join(' ')}" on all survivors.`,
+    `Put that back. If it is lost, run "folkmoot recover ${shellLine(...rest)}" on all survivors.`,
   );
 }
 

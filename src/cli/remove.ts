@@ -7,6 +7,8 @@ import type { PlanReport, WaitReport } from '../admin/plan-report.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { LAST_RESORT } from '../base/last-resort.ts';
 import type { OptionValues } from '../base/options.ts';
+import { printable } from '../base/printable.ts';
+import { shellLine } from '../base/shell-line.ts';
 import { meantBy } from '../cluster/machines.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
 import { ExitCode, type SingleCommand } from './command.ts';
@@ -43,6 +45,10 @@ export const removeCommand: SingleCommand = {
   },
 };
 
+function tell(line: string): void {
+  process.stderr.write(`${printable(line)}\n`);
+}
+
 async function untilRemoved(client: AdminClient, node: NodeStatus, timeout_ms: number): Promise<ClusterStatus> {
   const progress = new MoveProgress(performance.now());
   const told = new Set<string>();
@@ -56,9 +62,9 @@ async function untilRemoved(client: AdminClient, node: NodeStatus, timeout_ms: n
       const moves = (await client.moves().catch(() => [])).filter(({ from }) =>
         from.some((each) => isPartOf(status, node, each)),
       );
-      if (moves.length > 0) process.stderr.write(`${node.name}: ${progress.note(moves, shownAt_ms)}\n`);
+      if (moves.length > 0) tell(`${node.name}: ${progress.note(moves, shownAt_ms)}`);
       for (const { problem, cure } of await waitsOf(client, status, node)) {
-        if (!told.has(problem)) process.stderr.write(`${node.name} waits: ${problem}. ${cure}\n`);
+        if (!told.has(problem)) tell(`${node.name} waits: ${problem}. ${cure}`);
         told.add(problem);
       }
     }
@@ -80,7 +86,7 @@ async function untilVotersAreRight(client: AdminClient, node: NodeStatus, timeou
     if (performance.now() > end_ms) {
       const text =
         'the voters of the metadata are not yet as planned. Stop no node until folkmoot status shows no risk.';
-      process.stderr.write(`${node.name} is gone, but ${text}\n`);
+      tell(`${node.name} is gone, but ${text}`);
       return;
     }
     await sleep(POLL_MS);
@@ -136,7 +142,7 @@ function stillBeingRemoved(status: ClusterStatus, node: NodeStatus, waits: reado
   if (drained !== undefined) {
     return timedOut(
       `${cause}, as ${drained.name} is drained`,
-      `Keep ${node.name} running, and run: folkmoot drain ${drained.name} --undo.`,
+      `Keep ${node.name} running, and run: folkmoot drain ${shellLine(drained.name)} --undo.`,
     );
   }
   return timedOut(

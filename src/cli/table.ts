@@ -1,4 +1,5 @@
 /** Columns of text for people. */
+import { printable } from '../base/printable.ts';
 
 export interface Column {
   readonly title: string;
@@ -6,15 +7,17 @@ export interface Column {
 }
 
 /** Lines with columns as wide as their widest cell, two spaces apart. */
-export function table(columns: readonly Column[], rows: readonly (readonly string[])[]): string[] {
+export function table(columns: readonly Column[], cells: readonly (readonly string[])[]): string[] {
+  // Before they are measured, since an escape is longer than its character.
+  const rows = cells.map((row) => row.map(printable));
   const widths = columns.map((column, index) =>
     Math.max(column.title.length, ...rows.map((row) => (row[index] ?? '').length)),
   );
-  const line = (cells: readonly string[]): string =>
+  const line = (row: readonly string[]): string =>
     columns
       .map((column, index) => {
         const width = widths[index] ?? 0;
-        const cell = cells[index] ?? '';
+        const cell = row[index] ?? '';
         return column.align === 'left' ? cell.padEnd(width) : cell.padStart(width);
       })
       .join('  ')

@@ -80,7 +80,7 @@ function announce(
 ): void {
   const authority = certificates === null ? null : join(certificates, 'ca.crt');
   const cluster = { addresses, hasUsers: options.auth !== 'off', authority, account };
-  print(announcement(cluster, process.stdout.isTTY === true).join('\n'));
+  for (const line of announcement(cluster, process.stdout.isTTY === true)) print(line);
 }
 
 /** The user that the nodes have chosen for PostgreSQL; null unless it is another one than theirs. */

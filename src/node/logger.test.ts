@@ -51,3 +51,13 @@ test('lines below the level are left out, and the level can change under childre
   expect(lines).toHaveLength(1);
   expect(lines[0]).toContain('three');
 });
+
+test('no text of a user can forge a line, or steer a terminal', () => {
+  const { lines, logger } = recorder({ level: 'info', format: 'text' });
+  const name = 'a\u001b[2J\u009b\u202e\n12:00:00.000 info  forged';
+  logger.child({ name }).error({ database: name, error: new Error(name) }, `dropping ${name}`);
+  const [first = '', ...frames] = (lines[0] ?? '').trimEnd().split('\n');
+  expect(first).toContain('dropping a\\u001b[2J\\u009b\\u202e\\n12:00');
+  expect([first, ...frames].join('')).toMatch(/^[ -~]+$/);
+  expect(frames.filter((frame) => !frame.startsWith('  at '))).toEqual([]);
+});

@@ -2,9 +2,11 @@
  * The log: pino behind `base/log.ts`. Lines go to stderr, for people by default, one JSON object a line on demand;
  * stdout belongs to the command's own output.
  */
+
 import { type Logger as Pino, pino } from 'pino';
 import type { LogFields, Logger } from '../base/log.ts';
 import type { LogLevel } from '../base/options.ts';
+import { printable } from '../base/printable.ts';
 
 const RANK: Readonly<Record<LogLevel, number>> = { debug: 20, info: 30, warn: 40, error: 50, silent: 99 };
 
@@ -111,10 +113,10 @@ export function humanLine(line: string, colour: boolean): string {
   const rank = String(level);
   const paint = (code: string, text: string): string => (colour ? `\x1b[${code}m${text}\x1b[0m` : text);
   const parts = [paint('90', clock), paint(COLOURS[rank] ?? '0', rank.padEnd(5))];
-  if (name !== undefined) parts.push(String(name));
-  parts.push(String(msg));
+  if (name !== undefined) parts.push(printable(String(name)));
+  parts.push(printable(String(msg)));
   const details = Object.entries(fields).map(([key, value]) => `${key}=${humanValue(value)}`);
-  if (details.length > 0) parts.push(paint('90', details.join(' ')));
+  if (details.length > 0) parts.push(paint('90', printable(details.join(' '))));
   const stack = rank === 'debug' || rank === 'error' ? stackOf(fields) : '';
   return `${parts.join(' ')}\n${stack}`;
 }
@@ -125,10 +127,11 @@ function humanValue(value: unknown): string {
   return JSON.stringify(value) ?? String(value);
 }
 
-/** Indented, without its first line, which the message already says. */
+/** Indented, without the message, which the line already has. */
 function stackOf(fields: Readonly<Record<string, unknown>>): string {
   const error = fields['error'];
   if (typeof error !== 'object' || error === null || !('stack' in error) || typeof error.stack !== 'string') return '';
-  const frames = error.stack.split('\n').slice(1, 9);
-  return frames.map((frame) => `  ${frame.trim()}\n`).join('');
+  const message = 'message' in error ? String(error.message) : '';
+  const frames = error.stack.split('\n').slice(message.split('\n').length).slice(0, 8);
+  return frames.map((frame) => `  ${printable(frame.trim())}\n`).join('');
 }

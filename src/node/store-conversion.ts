@@ -2,12 +2,14 @@
  * What a start does before it opens the log: it refuses a folder that lacks the room for its conversion, closes the folder to the
  * releases that would not see sorted files, and converts its stores (docs/internals/old-formats.md).
  */
+
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessAbsent } from '../base/absence.ts';
 import { bytesText } from '../base/count.ts';
 import { errnoOf, FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
+import { shellLine } from '../base/shell-line.ts';
 import { SORTED_FILES_VERSION } from '../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { bytesToConvert } from '../storage/conversion/convert.ts';
@@ -81,7 +83,7 @@ export class StoreConversion {
       if (ofStore !== null || holdClusterVersion < SORTED_FILES_VERSION) {
         logger.info(
           {},
-          `to go back to an older release below cluster version ${SORTED_FILES_VERSION}, stop this node and run \`folkmoot downgrade --data=${dataFolder}\` first`,
+          `to go back to an older release below cluster version ${SORTED_FILES_VERSION}, stop this node and run \`folkmoot downgrade --data=${shellLine(dataFolder)}\` first`,
         );
       }
     }

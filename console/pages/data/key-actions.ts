@@ -1,7 +1,8 @@
 /** What is done to a Redis key in a dialog, apart from editing a value. */
+
+import { shellLine } from '../../../src/base/shell-line.ts';
 import type { Action, Values } from '../../actions.ts';
 import { ApiError } from '../../api.ts';
-import { shellLine } from '../../format.ts';
 import { bytesOf, textOf } from '../../redis-text.ts';
 import { query } from './queries.ts';
 import { type RedisType, TYPES, typeTitle } from './redis-types.ts';

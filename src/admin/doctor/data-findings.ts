@@ -1,5 +1,7 @@
 /** Findings about PostgreSQL. */
+
 import { count } from '../../base/count.ts';
+import { shellLine } from '../../base/shell-line.ts';
 import { type PostgresGroupStatus, type PostgresStatus, postgresGroupsOf } from '../cluster-status.ts';
 import type { Checkup, Finding } from './checkup.ts';
 import { extensionFindings, SWITCHOVER_LOSS } from './extension-findings.ts';
@@ -41,7 +43,7 @@ function* primaryFindings(groups: readonly PostgresGroupStatus[], mayLead: Reado
       node: primary,
       problem: `${primariesOn(primary)} groups of PostgreSQL servers have their primary on one node`,
       effect: 'Their writes share its processor and disk.',
-      cure: `Run "folkmoot pg switchover ${idle.name} --group=${id}". ${SWITCHOVER_LOSS}`,
+      cure: `Run "folkmoot pg switchover ${shellLine(idle.name)} --group=${id}". ${SWITCHOVER_LOSS}`,
     };
     return;
   }
@@ -69,7 +71,7 @@ function* groupFindings(postgres: PostgresGroupStatus): Iterable<Finding> {
       node,
       problem: `PostgreSQL on ${name} ${state}${note === '' ? '' : ` (${note})`}`,
       effect: reader ? 'The other servers take its reads.' : 'If another server fails, SQL waits for this one.',
-      cure: `See postgres${postgres.id === 1 ? '' : `.${postgres.id}`}/postgres.log in its data folder. "folkmoot pg reinit ${name}" replaces its data by a copy of the primary's; meanwhile the group has one copy less.`,
+      cure: `See postgres${postgres.id === 1 ? '' : `.${postgres.id}`}/postgres.log in its data folder. "folkmoot pg reinit ${shellLine(name)}" replaces its data by a copy of the primary's; meanwhile the group has one copy less.`,
     };
   }
   yield* readerFindings(postgres);

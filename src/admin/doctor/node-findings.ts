@@ -1,4 +1,5 @@
 /** Findings about single nodes and their machines. */
+import { shellLine } from '../../base/shell-line.ts';
 import { processesOf } from '../../cluster/machines.ts';
 import { nodesThat } from '../machine-status.ts';
 import type { Checkup, Finding } from './checkup.ts';
@@ -21,7 +22,7 @@ export function* deadNodeFindings({ status }: Checkup): Iterable<Finding> {
       effect: 'Its replicas are missing, so another failure may stop the cluster.',
       cure: isMachineAlive
         ? 'Its supervisor starts it again; the log of its machine says why it has ended. Open the ports that follow the peer port.'
-        : `Start it. If it is lost for good, add a machine and run "folkmoot remove ${name}"; its data folder is of no use after that.`,
+        : `Start it. If it is lost for good, add a machine and run "folkmoot remove ${shellLine(name)}"; its data folder is of no use after that.`,
     };
   }
 }
@@ -69,7 +70,7 @@ export function* memberFindings({ status }: Checkup): Iterable<Finding> {
         node,
         problem: `${name} is drained`,
         effect: 'It leads nothing, and replicas are not balanced meanwhile.',
-        cure: `Run "folkmoot drain ${name} --undo".`,
+        cure: `Run "folkmoot drain ${shellLine(name)} --undo".`,
       };
     }
   }

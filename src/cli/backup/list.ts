@@ -15,9 +15,8 @@ export async function listBackups({ options, print, warn }: CommandContext, repo
     rows.push([name, timeOf(seals[0]), timeOf(seals.at(-1)), count(seals.length), megabytes(stored_bytes)]);
   }
   const columns = [left('backup'), left('from'), left('to'), right('restore points'), right('size')];
-  print(
-    options.json ? JSON.stringify({ encrypted: repository.isEncrypted, backups }) : table(columns, rows).join('\n'),
-  );
+  if (options.json) print(JSON.stringify({ encrypted: repository.isEncrypted, backups }));
+  else for (const line of table(columns, rows)) print(line);
   return ExitCode.ok;
 }
 

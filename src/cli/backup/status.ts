@@ -34,7 +34,7 @@ export async function showClusterStatus({ options, print }: CommandContext): Pro
         `${target}: ${state}; a restore point is due every ${every_ms / 1_000} s, by ${runBy === 'nodes' ? '--backup-to' : '--follow'}`,
       );
     for (const { severity, problem, cure } of healthFindings(health, now_ms))
-      print(`${severity.toUpperCase()}: ${problem}\n  ${cure}`);
+      for (const line of [`${severity.toUpperCase()}: ${problem}`, `  ${cure}`]) print(line);
     if (isResting) print('no backup is due, since this cluster is not the primary');
     if (state === 'unknown')
       print('this node is cut off from the cluster, so this may be out of date; ask another one');

@@ -30,9 +30,8 @@ import { standbyTargetOf } from './standby-target.ts';
 export async function showStandby({ options, print }: CommandContext): Promise<ExitCode> {
   const status = await adminClient(options).status();
   const health = status.standby ?? standbyHealth(FIRST_PRIMARY, undefined, 0);
-  print(
-    options.json ? JSON.stringify(health, undefined, 2) : [...cutOffLines(status), ...standbyLines(health)].join('\n'),
-  );
+  if (options.json) print(JSON.stringify(health, undefined, 2));
+  else for (const line of [...cutOffLines(status), ...standbyLines(health)]) print(line);
   return health.state === 'ok' && health.replacedBy === undefined ? ExitCode.ok : ExitCode.failed;
 }
 

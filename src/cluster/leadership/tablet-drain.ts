@@ -7,6 +7,7 @@
 
 import { FolkmootError } from '../../base/errors.ts';
 import { flag } from '../../base/shape.ts';
+import { shellLine } from '../../base/shell-line.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import { abridged, processesOf } from '../machines.ts';
@@ -133,7 +134,7 @@ export class TabletDrain {
       `no other node can lead ${tablets}${names === '' ? '' : `, as these are drained: ${names}`}`,
       names === ''
         ? `${state} Start the nodes that are down, or let others join.`
-        : `${state} Let them lead again first: folkmoot drain ${drained[0]?.name} --undo.`,
+        : `${state} Let them lead again first: folkmoot drain ${shellLine(drained[0]?.name ?? 'NODE')} --undo.`,
     );
   }
 }

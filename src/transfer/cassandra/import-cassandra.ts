@@ -95,7 +95,8 @@ class Importer {
       for (const { name, argument_types } of rows) {
         this.#isWhole = false;
         const signature = `${quoteName(keyspace)}.${quoteName(name)}(${argument_types?.join(', ') ?? ''})`;
-        this.#print(`left out: ${kind} ${signature}\n  Create it again; functions need LANGUAGE javascript.`);
+        this.#print(`left out: ${kind} ${signature}`);
+        this.#print('  Create it again; functions need LANGUAGE javascript.');
       }
     }
   }
@@ -198,7 +199,8 @@ class Importer {
     const refusal = await refusalOf(this.#target.change(text));
     if (refusal === null) return true;
     this.#isWhole = false;
-    this.#print(`left out: ${text}\n  ${refusal}`);
+    this.#print(`left out: ${text}`);
+    this.#print(`  ${refusal}`);
     return false;
   }
 
