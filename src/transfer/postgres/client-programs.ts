@@ -51,15 +51,15 @@ export async function run(program: string, list: readonly string[], options: Run
 
 /** The name of the database, as libpq takes it from the URL. */
 export function nameOf(database: Database): string {
-  const { searchParams, pathname, username } = new URL(withoutPassword(database).url);
-  return searchParams.get('dbname') ?? decodeURIComponent(pathname.slice(1) || username);
+  const url = new URL(withoutPassword(database).url);
+  return decodeURIComponent(takeParameter(url, 'dbname') ?? (url.pathname.slice(1) || url.username));
 }
 
 /** The database of the same server from which others are created and dropped. */
 export function maintenanceDatabase({ url: text, password }: Database): Database {
   const url = new URL(text);
   url.pathname = '/postgres';
-  if (url.searchParams.has('dbname')) url.searchParams.delete('dbname');
+  takeParameter(url, 'dbname');
   return { url: url.href, password };
 }
 
@@ -68,7 +68,7 @@ function withoutPassword(database: Database): Database {
   try {
     const url = new URL(database.url);
     if (url.hostname === '') throw new URIError();
-    const password = decodeURIComponent(url.password) || database.password;
+    const password = decodeURIComponent(takeParameter(url, 'password') ?? url.password) || database.password;
     url.password = '';
     url.username ||= 'postgres';
     return { url: url.href, password };
@@ -76,4 +76,12 @@ function withoutPassword(database: Database): Database {
     const cure = 'Write postgres://[USER[:PASSWORD]@]HOST[:PORT]/DATABASE.';
     throw new FolkmootError('OPTION_INVALID', 'The address is not the URL of a database.', cure);
   }
+}
+
+/** Removes it, and returns its value still encoded. `searchParams` would take `+` for a space and write one so, which libpq does not. */
+function takeParameter(url: URL, name: string): string | undefined {
+  const parameters = url.search.slice(1).split('&');
+  const isNamed = (parameter: string): boolean => parameter.startsWith(`${name}=`);
+  url.search = parameters.filter((parameter) => !isNamed(parameter)).join('&');
+  return parameters.findLast(isNamed)?.slice(name.length + 1);
 }
