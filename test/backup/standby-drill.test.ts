@@ -50,6 +50,7 @@ async function start(machine: number, more?: object): Promise<void> {
       : { tablets: 3, join: REGIONS.west.map(addressOf), 'auto-init': true }),
     'tls-dir': join(folder, 'certs', addressOf(machine)),
     postgres: 'on',
+    'postgres-user': 'nobody',
     superuser: isEast ? 'admin' : 'until-the-copy',
     's3-endpoint': `http://${addressOf(isEast ? EAST : WEST)}:9000`,
     'standby-s3-endpoint': `http://${addressOf(isEast ? WEST : EAST)}:9000`,
