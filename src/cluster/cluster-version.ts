@@ -18,7 +18,16 @@ import { bytesText } from '../base/count.ts';
 import { listed } from '../base/listed.ts';
 import type { ClusterView, LackOfRoom } from './view.ts';
 
-/** Named after the release that introduced each. Also the version of the peer protocol and of `node.json`. */
+/**
+ * Named after the release that introduced each. Also the version of the peer protocol and of `node.json`.
+ *
+ * Version 7 may change until 0.7 is released. It brings:
+ *  - Readings of monotonic clocks between nodes (`Service.redisClock`), by which a missing receipt proves that a forwarded write has not
+ *    happened. A node of 0.6 would not answer the call, nor send its reading with the receipts.
+ *  - The catalog request `REQUIRE_LOGINS`, which a metadata leader of 0.6 would answer without turning logins on.
+ *  - `user doors` for one door, which a node of 0.6 would not enforce. ACL SETUSER stores `Role.door` also at version 6, since 0.6 keeps
+ *    the field, and a user without it would keep all doors for good.
+ */
 export const ClusterVersion = { v0_3: 3, v0_4: 4, v0_5: 5, v0_6: 6, v0_7: 7 } as const;
 export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion];
 
