@@ -69,7 +69,7 @@ function valueNote(spec: OptionSpec): string {
     case 'bytes':
       return `${defaultsNote(spec)} (${plain(spec.min)} to ${plain(spec.max)})`;
     case 'boolean':
-      return 'off';
+      return spec.default ? 'on' : 'off';
     case 'choice':
       return `${defaultsNote(spec)} (${spec.choices.join(', ')})`;
     case 'list':

@@ -5,12 +5,14 @@
  *   DIR/process.lock   who uses it now
  *   DIR/node-1 ...     one data folder a node
  */
+
 import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
 import { type Logger, silentLogger } from '../base/log.ts';
+import { shellLine } from '../base/shell-line.ts';
 import { type FolderLock, lockFolder } from '../node/folder-lock.ts';
 import { namesIn } from '../node/mount-points.ts';
 import { closeToOthers, PRIVATE_FILE } from '../node/private-folder.ts';
@@ -31,7 +33,7 @@ export async function refuseLocalCluster(path: string): Promise<void> {
   throw new FolkmootError(
     'FOLDER_UNUSABLE',
     `${path} holds a local cluster, not the data of one node`,
-    `Run it with folkmoot up --data=${path}. Its nodes have their own folders, such as ${join(path, 'node-1')}.`,
+    `Run it with folkmoot up --data=${shellLine(path)}. Its nodes have their own folders, such as ${join(path, 'node-1')}.`,
   );
 }
 

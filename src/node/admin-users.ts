@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { AdminUsers, Admitted } from '../admin/admin-access.ts';
 import { FolkmootError } from '../base/errors.ts';
+import { shellLine } from '../base/shell-line.ts';
 import type { AccessControl } from '../cluster/access/access-control.ts';
 import { type Knowledge, postureOf } from '../cluster/access/posture.ts';
 import type { Role } from '../cluster/access/role.ts';
@@ -69,7 +70,7 @@ export function checkRuleCanHold(
     throw new FolkmootError('BAD_REQUEST', 'this cluster asks nobody to log in', cure);
   }
   if (asksForCertificate(change) && !certificates?.current.clientAuthority) {
-    const cure = `Run "folkmoot cert --clients=${change.name}", and copy each node's folder to its --tls-dir.`;
+    const cure = `Run "folkmoot cert --clients=${shellLine(change.name)}", and copy each node's folder to its --tls-dir.`;
     throw new FolkmootError(
       'BAD_REQUEST',
       `this node has no ${CLIENT_CA_FILE}, so it asks no client for a certificate`,

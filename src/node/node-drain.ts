@@ -2,8 +2,10 @@
  * An operator's drain of this node, and its undo. A drain checks the switchover of each primary that the node has, then hands over the
  * tablets, and then the primaries. The check only spares a change that would be refused: each switchover chooses and checks anew.
  */
+
 import { describeError, FolkmootError } from '../base/errors.ts';
 import { NOTHING_CHANGED, type Obstacle, type PlannedOptions } from '../base/obstacles.ts';
+import { shellLine } from '../base/shell-line.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeId } from '../cluster/view.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
@@ -108,7 +110,7 @@ export class NodeDrain {
     return [
       {
         problem: 'no other node can become the primary of PostgreSQL: all that follow this one are drained',
-        cure: `Let one lead again first: folkmoot drain ${name} --undo.`,
+        cure: `Let one lead again first: folkmoot drain ${shellLine(name)} --undo.`,
         isBlocking: true,
         resistsForce: true,
       },
@@ -124,7 +126,7 @@ export class NodeDrain {
   }
 
   #optionsFor(force: boolean): PlannedOptions {
-    return { force, forcedBy: `folkmoot drain ${this.#nameOf(this.#cluster.identity.node)} --force` };
+    return { force, forcedBy: `folkmoot drain ${shellLine(this.#nameOf(this.#cluster.identity.node))} --force` };
   }
 
   #nameOf(node: NodeId): string {

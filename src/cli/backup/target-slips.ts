@@ -1,8 +1,10 @@
 /** A word that would become the name of a new folder, though an action or a bucket was probably meant. */
+
 import { existsSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import { FolkmootError } from '../../base/errors.ts';
 import { nearest } from '../../base/option-values.ts';
+import { shellLine } from '../../base/shell-line.ts';
 import type { CommandContext } from '../command.ts';
 
 /** What somebody means who writes such a word after `folkmoot backup`. */
@@ -42,7 +44,7 @@ export function refuseMistypedBucket(target: string): void {
 export async function confirmNewFolder({ argument: target, warn }: CommandContext): Promise<void> {
   const meant = /^[\w.@-]+:[a-z]/i.test(target) ? 's3://BUCKET/PREFIX' : commandLike(target);
   if (meant === undefined || existsSync(target)) return;
-  const advice = `Did you mean ${meant}? To back up to that folder, write folkmoot backup create ${target}.`;
+  const advice = `Did you mean ${meant}? To back up to that folder, write folkmoot backup create ${shellLine(target)}.`;
   if (process.stdin.isTTY !== true || process.stderr.isTTY !== true)
     return warn(`the backup goes to a new folder named "${target}". ${advice}`);
   if (await agrees(`Did you mean ${meant}?\nWrite a full backup to a new folder named "${target}"? [y/N] `)) return;

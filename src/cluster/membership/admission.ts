@@ -1,4 +1,5 @@
 /** Whether a process that asks to join is taken in, and as which node: a pure function of the metadata. */
+import { shellLine } from '../../base/shell-line.ts';
 import { ClusterVersion, FIRST_VERSION, tooOldFor } from '../cluster-version.ts';
 import type { Sibling } from '../machines.ts';
 import type { ClusterRecord, Metadata, NodeRecord } from '../metadata/metadata.ts';
@@ -35,7 +36,7 @@ export function admit(state: Metadata, cluster: ClusterRecord, request: JoinRequ
 function refuseDouble(known: NodeRecord, { name, host, ports }: JoinRequest): void {
   if (known.host === host && known.ports.peer === ports.peer) {
     throw new Error(
-      `${host}:${ports.peer} is node ${known.id} of this cluster already, and the folder of the node that asks is not that node's: if that node is gone for good, remove it first with "folkmoot remove ${known.name}"; else start it with its own folder, or give this one another address or --peer-port`,
+      `${host}:${ports.peer} is node ${known.id} of this cluster already, and the folder of the node that asks is not that node's: if that node is gone for good, remove it first with "folkmoot remove ${shellLine(known.name)}"; else start it with its own folder, or give this one another address or --peer-port`,
     );
   }
   if (known.name === name)
@@ -65,6 +66,6 @@ function refuseStraySibling({ nodes }: Metadata, version: number, { machine, num
   const cure =
     twin.leaving === true
       ? 'it is being removed, and this one joins when that is done'
-      : `if its folder is lost, remove it first with "folkmoot remove ${twin.name}"; else start it with its own folder`;
+      : `if its folder is lost, remove it first with "folkmoot remove ${shellLine(twin.name)}"; else start it with its own folder`;
   throw new Error(`process ${number} of ${first.name} is node ${twin.id} of this cluster already: ${cure}`);
 }

@@ -1,5 +1,7 @@
 /** What a recovered cluster says to a node that still belongs to the cluster it was recovered from. */
+
 import { FolkmootError } from '../../../base/errors.ts';
+import { shellLine } from '../../../base/shell-line.ts';
 import type { Metadata } from '../../metadata/metadata.ts';
 import type { IdentifyRequest } from '../cluster-messages.ts';
 import type { Identity } from '../identity.ts';
@@ -17,7 +19,7 @@ export function oldMemberError(
     return new FolkmootError(
       'WRONG_CLUSTER',
       `the cluster was recovered at ${when} with node ${node} as a survivor, but not in this data folder`,
-      `Run "folkmoot recover ${left.survivors.join(' ')}" on this folder too, then start the node.`,
+      `Run "folkmoot recover ${shellLine(...left.survivors)}" on this folder too, then start the node.`,
     );
   }
   return new FolkmootError(

@@ -6,6 +6,7 @@
 
 import { FolkmootError } from '../../../base/errors.ts';
 import { ownPortsOf } from '../../../base/process-ports.ts';
+import { shellLine } from '../../../base/shell-line.ts';
 import type { KeyFinder, OrderedStore } from '../../../storage/ordered-store.ts';
 import { replicaId } from '../../../tablet/replica-id.ts';
 import { copyState, OfflineReplica, ReplicaRewriter } from '../../../tablet/replicas/offline-replicas.ts';
@@ -171,7 +172,7 @@ function outdated(why: string, { survivors }: Recovery): FolkmootError {
   return new FolkmootError(
     'UNRECOVERABLE',
     why,
-    `Nothing was removed. Stop all survivors, run "folkmoot recover ${survivors.join(' ')} --force" on each, and start them.`,
+    `Nothing was removed. Stop all survivors, run "folkmoot recover ${shellLine(...survivors)} --force" on each, and start them.`,
   );
 }
 
