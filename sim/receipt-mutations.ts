@@ -18,7 +18,9 @@ export const RECEIPT_MUTATIONS: readonly Mutation[] = [
     MEMORY,
     'this.#completeSince_ms = Math.max(this.#completeSince_ms, page.appliedAt_ms);',
     '',
+    TABLET_TESTS,
   ),
+  mistake('evicted-receipt-is-absent', MEMORY, 'since_ms = Math.max(since_ms, appliedAt_ms);', ';', TABLET_TESTS),
   mistake(
     'inquiry-passes-a-write-in-flight',
     'src/tablet/tablet-transaction.ts',

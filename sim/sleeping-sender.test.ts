@@ -102,3 +102,36 @@ test('a sender that has been idle while others wrote still learns that its write
   );
   expect(reply).toBe(2);
 });
+
+test('a sender whose replies fill the memory of receipts many times a second still learns that its write never arrived', async () => {
+  const reply = await inWorld(
+    (world) => {
+      const { scheduler, machines, links, network } = world;
+      world.loadIsOver = true;
+      world.start();
+      world.run(6_000);
+      const leader = (world.leaderOf(TABLET) as NodeProcess).machine;
+      const sender = machines.find((other) => other !== leader) as Machine;
+      const line = new ClientMachine(world, new Prng(1), 120_000).respLine(sender.host, DOOR_PORTS.redisSingle);
+      for (let count = 0; count < 40; count += 1) {
+        void line.send('GETSET', 'job', 'x'.repeat(4_000));
+        world.run(scheduler.now_ms + 5);
+      }
+      // The 0.2 s of writes are over, and nothing is forgotten from here on.
+      world.run(scheduler.now_ms + 20);
+      let last: unknown;
+      links.clog(sender.number, leader.number);
+      void line.send('INCR', 'n').then((answer) => {
+        last = answer;
+      });
+      world.run(scheduler.now_ms + 50);
+      network.breakConnections(sender.number, leader.number);
+      links.unclog(sender.number, leader.number);
+      world.run(scheduler.now_ms + 3_000);
+      return last;
+    },
+    { door: 'redis', receiptBytes: 64 * 1024 },
+    2,
+  );
+  expect(reply).toBe(1);
+});

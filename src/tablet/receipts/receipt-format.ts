@@ -67,6 +67,11 @@ export function selectReceipts(receipts: Buffer, node: number, calls: ReadonlySe
   return selected;
 }
 
+export function visitCalls(receipts: Buffer, visit: (node: number, call: number) => void): void {
+  for (let at = 0; at < receipts.length; at = endOf(receipts, at))
+    visit(receipts.readUInt32LE(at), callOf(receipts, at));
+}
+
 export function* readReceipts(receipts: Buffer): Generator<{ readonly call: number; readonly bytes: Buffer }> {
   for (let at = 0, end = 0; at < receipts.length; at = end) {
     end = endOf(receipts, at);

@@ -1,19 +1,24 @@
 /**
  * The receipts of the entries that a replica has applied lately. They are only in memory.
  *
- * Invariant: it has the receipts of every entry that was committed after `#completeSince_ms`. An entry is committed before it is applied,
- * so that time is the latest of: when this replica was made or restarted, when it finished a snapshot, and when it applied the newest
- * entry that it has forgotten.
+ * Invariant: it has the receipts of every entry that was committed after `#completeSince_ms`, except for calls in `#evicted`. An entry is
+ * committed before it is applied, so that time is the latest of: when this replica was made or restarted, when it finished a snapshot, and
+ * when it applied the newest entry that it has forgotten without a trace.
+ *
+ * Large replies can fill the memory many times a second, while a caller knows only to a second when its call left. So receipts that have to
+ * make room leave the range of their numbers behind, and cast no doubt on other calls.
  */
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { copyBytes } from '../../base/copy-bytes.ts';
 import { threshold } from '../../base/thresholds.ts';
-import { selectReceipts } from './receipt-format.ts';
+import { selectReceipts, visitCalls } from './receipt-format.ts';
 
 /** Receipts are copied into pages, since a view would keep its whole entry. */
 const PAGE_BYTES = threshold('tablet.receiptPageBytes', 4_096, 32);
 const EXPIRY_INTERVAL_MS = 1_000;
+/** A range of evicted calls is no wider, since a node that restarts numbers its calls from anywhere. */
+const RANGE_CALLS = 2 ** 16;
 
 interface Page {
   readonly bytes: Buffer;
@@ -22,10 +27,19 @@ interface Page {
   appliedAt_ms: number;
 }
 
+/** Receipts for some of these calls of a node have been evicted. */
+interface EvictedCalls {
+  readonly node: number;
+  first: number;
+  last: number;
+  /** When the last of them was applied. */
+  appliedAt_ms: number;
+}
+
 /** What a replica can say about some calls. */
 export interface Recollection {
   readonly receipts: readonly Buffer[];
-  /** No receipt is missing of the entries that were committed within this time, by the replica's monotonic clock. */
+  /** None of theirs is missing of the entries that were committed within this time, by the replica's monotonic clock. */
   readonly completeFor_ms: number;
 }
 
@@ -33,6 +47,7 @@ export class ReceiptMemory {
   bytes = 0;
   readonly #pool: ReceiptPool;
   readonly #pages: Page[] = [];
+  #evicted: EvictedCalls[] = [];
   #completeSince_ms: number;
 
   constructor(pool: ReceiptPool) {
@@ -55,9 +70,13 @@ export class ReceiptMemory {
   }
 
   recall(node: number, calls: ReadonlySet<number>): Recollection {
+    let since_ms = this.#completeSince_ms;
+    for (const { node: caller, first, last, appliedAt_ms } of this.#evicted)
+      if (caller === node && calls.values().some((call) => call >= first && call <= last))
+        since_ms = Math.max(since_ms, appliedAt_ms);
     return {
       receipts: this.#pages.flatMap(({ bytes, length }) => selectReceipts(bytes.subarray(0, length), node, calls)),
-      completeFor_ms: this.#pool.clock.monotonic_ms() - this.#completeSince_ms,
+      completeFor_ms: this.#pool.clock.monotonic_ms() - since_ms,
     };
   }
 
@@ -67,11 +86,41 @@ export class ReceiptMemory {
   }
 
   forgetOldest(): void {
+    const page = this.#removeOldest();
+    this.#completeSince_ms = Math.max(this.#completeSince_ms, page.appliedAt_ms);
+  }
+
+  /** Before its time. Its ranges are kept for `age_ms_max`. */
+  evictOldest(age_ms_max: number): void {
+    const { bytes, length, appliedAt_ms } = this.#removeOldest();
+    visitCalls(bytes.subarray(0, length), (node, call) => {
+      const range = this.#rangeOf(node, call) ?? this.#addRange(node, call, appliedAt_ms - age_ms_max);
+      range.first = Math.min(range.first, call);
+      range.last = Math.max(range.last, call);
+      range.appliedAt_ms = appliedAt_ms;
+    });
+  }
+
+  #rangeOf(node: number, call: number): EvictedCalls | undefined {
+    const stretch = Math.floor(call / RANGE_CALLS);
+    return this.#evicted.findLast((range) => range.node === node && Math.floor(range.first / RANGE_CALLS) === stretch);
+  }
+
+  /** Forgets the ranges from before `keptFrom_ms`. */
+  #addRange(node: number, call: number, keptFrom_ms: number): EvictedCalls {
+    for (const { appliedAt_ms } of this.#evicted)
+      if (appliedAt_ms < keptFrom_ms) this.#completeSince_ms = Math.max(this.#completeSince_ms, appliedAt_ms);
+    const range = { node, first: call, last: call, appliedAt_ms: 0 };
+    this.#evicted = [...this.#evicted.filter(({ appliedAt_ms }) => appliedAt_ms >= keptFrom_ms), range];
+    return range;
+  }
+
+  #removeOldest(): Page {
     const page = this.#pages.shift();
     assert(page !== undefined, 'only a replica that has receipts forgets some');
-    this.#completeSince_ms = Math.max(this.#completeSince_ms, page.appliedAt_ms);
     this.bytes -= page.bytes.length;
     this.#pool.resized(this, -page.bytes.length);
+    return page;
   }
 
   #addPage(size: number): Page {
@@ -107,7 +156,7 @@ export class ReceiptPool {
     while (this.bytes > this.#bytes_max) {
       let largest = memory;
       for (const holder of this.#holders) if (holder.bytes > largest.bytes) largest = holder;
-      largest.forgetOldest();
+      largest.evictOldest(this.#age_ms_max);
     }
   }
 

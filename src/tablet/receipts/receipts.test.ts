@@ -174,6 +174,25 @@ describe('the receipts of a node', () => {
     expect(completeFor_ms).toBe(receipts.length);
   });
 
+  it('that had to make room cast doubt on their own calls for good, and at first on no others', () => {
+    const { clock, pool: all } = pool(64 * 1024);
+    const memory = new ReceiptMemory(all);
+    const completeSince_ms = (call: number, node = CALLER): number =>
+      clock.now_ms - memory.recall(node, new Set([call])).completeFor_ms;
+    const addLarge = (at_ms: number, call: number): void => {
+      clock.now_ms = at_ms;
+      add(memory, call, 70_000);
+    };
+    addLarge(1, 1_000_002);
+    addLarge(2, 1_000_001);
+    // The caller has restarted.
+    addLarge(3, 7);
+    expect([1_000_001, 1_000_002, 7, 8, 1_000_003].map((call) => completeSince_ms(call))).toEqual([2, 2, 3, 0, 0]);
+    expect(completeSince_ms(7, CALLER + 1)).toBe(0);
+    addLarge(20_000, 2_000_000);
+    expect([7, 8].map((call) => completeSince_ms(call))).toEqual([3, 3]);
+  });
+
   it('expire, and are told apart by their node', () => {
     const { clock, pool: all } = pool(64 * 1024);
     const memory = new ReceiptMemory(all);
