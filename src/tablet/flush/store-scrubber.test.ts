@@ -20,14 +20,17 @@ const findsKey: OrderedStore['scrub'] = async (from) =>
     ? { next: 'k', bytes: 1e6, damaged: [] }
     : { next: null, bytes: 1e6, damaged: [{ lo: 'key', hi: 'key\0' }] };
 
-it('a replica with a damaged value is given up, but not while one of its peers is down', async () => {
+it('a replica with a damaged value falls silent at once, also while one of its peers is down', async () => {
   const rig = await restartedWith(findsKey, (stopped) => void stopped.crash(2));
   const { host } = rig.station(3);
   await rig.until(() => host.counters.scrubs === 1);
-  await rig.run(rig.leader(), put('other', 'value'));
-  expect([host.counters.damagedValues, host.lost.size]).toEqual([1, 0]);
+  expect([host.counters.damagedValues, host.lost.has(TABLET)]).toEqual([1, true]);
   await rig.start(rig.station(2));
-  await rig.until(() => host.lost.has(TABLET));
+  await rig.elect(1);
+  await rig.run(rig.leader(), put('other', 'value'));
+  expect(
+    rig.leader().tablet.raft.followers.filter(({ match }) => match === rig.leader().tablet.raft.lastIndex),
+  ).toHaveLength(1);
 });
 
 it('what a merge could not read is checked at once, and only confirmed damage costs the replica', async () => {

@@ -1,8 +1,7 @@
 /**
  * Has the store checked in the background, at a pace: after a start that did not check it, and once a day. A pass that a restart
- * has interrupted is finished first, so that every key has its turn. A replica with a damaged value is given up, and so rebuilt from its
- * peers. That waits until they are all there: until then it is a vote that may be needed, and a read of that value is refused anyway. A part
- * that cannot be read is tried again, and after the patience its owners are watched (failed-reads.ts).
+ * has interrupted is finished first, so that every key has its turn. A replica with a damaged value is given up at once, and so rebuilt from
+ * its peers. A part that cannot be read is tried again, and after the patience its owners are watched (failed-reads.ts).
  *
  * What a merge could not read is checked ahead of its turn. Damage to sorted files also covers keys of no replica, which no rebuild
  * would ever remove. They are deleted here.
@@ -21,8 +20,6 @@ import {
   type ScrubbedPart,
 } from '../../storage/ordered-store.ts';
 import { gapsOf, RangeSet } from '../../storage/overlay/range-set.ts';
-import type { SupportSource } from '../peers/peer-link.ts';
-import { nodeOf } from '../replica-id.ts';
 import type { Tablet } from '../tablet.ts';
 import type { HostCounters, TabletHostEvents, TabletHostOptions } from '../tablet-host-options.ts';
 import { META_HI, readMetas } from '../tablet-meta.ts';
@@ -48,7 +45,6 @@ export interface StoreScrubberOptions {
   readonly store: OrderedStore;
   readonly queue: StoreQueue;
   readonly rangesOf: TabletHostOptions['rangesOf'];
-  readonly support: SupportSource;
   readonly tablets: ReadonlyMap<number, Tablet>;
   readonly counters: HostCounters;
   readonly events: Pick<TabletHostEvents, 'failed'>;
@@ -59,10 +55,7 @@ export interface StoreScrubberOptions {
 
 export class StoreScrubber {
   readonly #options: StoreScrubberOptions;
-  /** A damaged key of each replica that has not been given up yet. */
-  readonly #found = new Map<Tablet, ByteKey>();
   readonly #next: Job = { name: 'scrub', run: () => void this.#scrub() };
-  readonly #repair: Job = { name: 'scrub', run: () => this.#giveUpReplicas() };
   readonly #heal: Job = { name: 'scrub', run: () => void this.#deleteUnowned() };
   /** What is left to check of the ranges that merges could not read. */
   readonly #suspects: KeyRange[] = [];
@@ -102,7 +95,7 @@ export class StoreScrubber {
     return {
       cancel: () => {
         this.#isStopped = true;
-        for (const job of [this.#pass, this.#next, this.#repair, this.#heal]) scheduler.cancel(job);
+        for (const job of [this.#pass, this.#next, this.#heal]) scheduler.cancel(job);
       },
     };
   }
@@ -154,7 +147,6 @@ export class StoreScrubber {
     this.#failures = 0;
     for (const range of part.unread ?? []) this.#noteUnread(range);
     counters.scrubbedBytes += part.bytes;
-    this.#giveUpReplicas();
     this.#advance(suspect, part.next);
     if (suspect === undefined) await this.#bookmark.move(part.next ?? '');
     return begin_ms + (part.bytes * 1_000) / bytes_per_second - clock.monotonic_ms();
@@ -181,19 +173,20 @@ export class StoreScrubber {
   }
 
   #note(range: KeyRange): void {
-    const { store, tablets, counters, logger } = this.#options;
+    const { store, tablets, counters, logger, damaged } = this.#options;
     counters.damagedValues += 1;
     const report = (key: ByteKey, tablet?: Tablet): void =>
       logger.error({ key: hexOf(key), tablet: tablet?.id }, 'a stored value is damaged');
-    let hasOwner = false;
-    for (const tablet of tablets.values()) {
+    // All owners are looked up first, since the replica of the metadata, which tells them, may be one.
+    const owners = [...tablets.values()].flatMap((tablet) => {
       const key = commonKey([range], tablet.ranges(store) ?? []);
-      hasOwner ||= key !== undefined;
-      if (key === undefined || this.#found.has(tablet)) continue;
+      return key === undefined ? [] : [{ tablet, key }];
+    });
+    for (const { tablet, key } of owners) {
       report(key, tablet);
-      this.#found.set(tablet, key);
+      if (!tablet.installing) damaged(tablet, new DamagedError(`the value of key ${hexOf(key)} is damaged`));
     }
-    if (!hasOwner) report(range.lo);
+    if (owners.length === 0) report(range.lo);
     this.#planHealing(range);
   }
 
@@ -246,24 +239,6 @@ export class StoreScrubber {
       for (const { lo, hi } of ranges) owned.add(lo, hi);
     }
     return metas.size === 0 ? null : owned;
-  }
-
-  #giveUpReplicas(): void {
-    const { scheduler, tablets, damaged } = this.#options;
-    for (const [tablet, key] of this.#found) {
-      const isHere = tablets.get(tablet.id) === tablet && !tablet.installing;
-      if (isHere && !this.#hasAllPeers(tablet)) continue;
-      this.#found.delete(tablet);
-      if (isHere) damaged(tablet, new DamagedError(`the value of key ${hexOf(key)} is damaged`));
-    }
-    if (this.#found.size > 0) scheduler.plan(this.#repair, RETRY_MS);
-  }
-
-  /** The others are a majority without this replica, and all there. */
-  #hasAllPeers({ confState, replica }: Tablet): boolean {
-    const others = confState.voters.filter((voter) => voter !== replica);
-    const isThere = (voter: number): boolean => this.#options.support.supportFrom(nodeOf(voter)) !== 0;
-    return others.length * 2 > confState.voters.length && others.every(isThere);
   }
 }
 
