@@ -34,12 +34,20 @@ export class CandidatePool {
   readonly #policy: EvictionPolicy;
   readonly #accesses: AccessTable;
   readonly #prng: Prng;
+  readonly #evicted: (slot: number) => void;
   /** Evictions that the last sample is still good for. */
   #credit = 0;
   #keyCursor: ByteKey = WALK_START;
   #expiryCursor: ByteKey = WALK_START;
 
-  constructor(segment: Segment, policy: EvictionPolicy, accesses: AccessTable, prng: Prng) {
+  constructor(
+    segment: Segment,
+    policy: EvictionPolicy,
+    accesses: AccessTable,
+    prng: Prng,
+    evicted: (slot: number) => void,
+  ) {
+    this.#evicted = evicted;
     this.#segment = segment;
     this.#policy = policy;
     this.#accesses = accesses;
@@ -71,6 +79,7 @@ export class CandidatePool {
     const rank = value === undefined ? SPARED : this.#rank(slot, key, value, keyspace.now_ms);
     if (rank === SPARED || (rank > candidate.rank && this.#policy.order !== 'random')) return false;
     keyspace.remove(slot, key);
+    this.#evicted(slot);
     return true;
   }
 

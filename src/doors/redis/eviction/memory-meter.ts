@@ -38,6 +38,7 @@ export class MemoryMeter {
   readonly #topology: Topology;
   readonly #prng: Prng;
   readonly #clock: Clock;
+  readonly #evicted: (slot: number) => void;
   /** Since when the cluster has been over the hard limit. */
   #overSince_ms: number | undefined;
   #hasWaitedInVain = false;
@@ -47,7 +48,15 @@ export class MemoryMeter {
   /** A command that reads a key and then writes it has used it once. */
   #touched: string | undefined;
 
-  constructor(settings: { readonly eviction: EvictionPolicy }, topology: Topology, prng: Prng, clock: Clock) {
+  /** `evicted` is told the slot of each evicted key, which is seldom that of the command that evicts it. */
+  constructor(
+    settings: { readonly eviction: EvictionPolicy },
+    topology: Topology,
+    prng: Prng,
+    clock: Clock,
+    evicted: (slot: number) => void = () => undefined,
+  ) {
+    this.#evicted = evicted;
     this.#clock = clock;
     this.#settings = settings;
     this.#topology = topology;
@@ -148,7 +157,8 @@ export class MemoryMeter {
   }
 
   poolOf(segment: Segment): CandidatePool {
-    const pool = this.#pools.get(segment) ?? new CandidatePool(segment, this.policy, this.accesses, this.#prng);
+    const pool =
+      this.#pools.get(segment) ?? new CandidatePool(segment, this.policy, this.accesses, this.#prng, this.#evicted);
     this.#pools.set(segment, pool);
     return pool;
   }

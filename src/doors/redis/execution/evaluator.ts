@@ -108,11 +108,17 @@ export class Evaluator {
     this.settingsChanged();
   }
 
+  /** A key of this slot has been evicted. */
+  protected evicted(_slot: number): void {}
+
   settingsChanged(): void {
     const { bytes_max, scope } = this.configuration.eviction;
     const context = this.#context;
     if (bytes_max === 0 && scope === 'noeviction') this.meter = undefined;
-    else this.meter ??= new MemoryMeter(this.configuration, this.topology, context.prng, this.clock);
+    else
+      this.meter ??= new MemoryMeter(this.configuration, this.topology, context.prng, this.clock, (slot) =>
+        this.evicted(slot),
+      );
     this.meter?.policyChanged();
     context.keyspace.reader = this.meter && context;
     context.isOutOfMemory = false;

@@ -59,6 +59,10 @@ export class Executor extends Evaluator implements LeaderAccess, OrderContext {
     return super.run(operation, transaction);
   }
 
+  protected override evicted(slot: number): void {
+    this.marks.noteWrite(slot);
+  }
+
   #noteWrite(operation: Evaluation): void {
     const { marks } = this;
     marks.noteWrite(operation.keySlot);

@@ -4,8 +4,12 @@
  * With marks (order/write-marks.ts), that is the moment at which the attempt begins: a part whose slots have changed since is refused.
  * With claims, it is when the last is granted. These claims wait for their turn, so writers cannot starve the read. They are taken node
  * by node in the order of ids, so two reads never wait for each other.
+ *
+ * A leader of release 0.6 lets no claim wait, so its writers can starve one. The last resort is to read its parts unclaimed, each at its
+ * own moment, as that release does for its own clients.
  */
 import { unreachable } from '../../../base/assert.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { Ending } from '../../common/leader-operation.ts';
 import { HERE, type StepKeeper } from '../order/lane.ts';
@@ -27,6 +31,9 @@ interface Share {
 /** `missed`: a part that was not read. Without one, each part has its reply, or one has an error that would come again. */
 type Done = (missed: CommandOperation | undefined) => void;
 
+/** What gives the parts their one moment. */
+export type Guard = 'marks' | 'claims' | 'claimsThatOldLeadersMayDeny';
+
 export class ReadAttempt implements StepKeeper {
   isMarked = false;
   publication: Publication | undefined;
@@ -34,19 +41,21 @@ export class ReadAttempt implements StepKeeper {
   readonly window = undefined;
   readonly #executor: Executor;
   readonly #parts: readonly CommandOperation[];
+  readonly #guard: Guard;
   readonly #done: Done;
   readonly #shares: Share[] = [];
   #underWay = 0;
   #missed: CommandOperation | undefined;
   #hasFailed = false;
 
-  constructor(executor: Executor, parts: readonly CommandOperation[], done: Done) {
+  constructor(executor: Executor, parts: readonly CommandOperation[], guard: Guard, done: Done) {
+    this.#guard = guard;
     this.#executor = executor;
     this.#parts = parts;
     this.#done = done;
   }
 
-  start(mayUseMarks: boolean): void {
+  start(): void {
     const { topology } = this.#executor;
     for (const part of this.#parts) {
       const tablet = topology.tabletOf(part.slot);
@@ -60,7 +69,7 @@ export class ReadAttempt implements StepKeeper {
       if (share === undefined) this.#shares.push({ node: tablet.leader, parts: [part], ticket: 0, mark: undefined });
       else share.parts.push(part);
     }
-    if (this.#parts.length === 1 || (mayUseMarks && this.#takeMarks())) this.#read();
+    if (this.#parts.length === 1 || (this.#guard === 'marks' && this.#takeMarks())) this.#read();
     else {
       this.#shares.sort((a, b) => a.node - b.node);
       this.#claimFrom(0);
@@ -94,8 +103,18 @@ export class ReadAttempt implements StepKeeper {
       share.ticket = ticket;
       if (isLate) claims.release(share.node, ticket);
       else if (count === slots.length) this.#claimFrom(index + 1);
-      else this.#end(share.parts[0]);
+      else if (this.#guard === 'claimsThatOldLeadersMayDeny' && this.#runsOldRelease(share.node)) {
+        claims.release(share.node, ticket);
+        share.ticket = 0;
+        this.#claimFrom(index + 1);
+      } else this.#end(share.parts[0]);
     });
+  }
+
+  #runsOldRelease(node: NodeId): boolean {
+    const view = this.#executor.topology.view();
+    if (hasVersion(view, ClusterVersion.v0_7)) return false;
+    return view.nodes.some(({ id, name }) => id === node && view.upgrade?.older?.includes(name));
   }
 
   #read(): void {

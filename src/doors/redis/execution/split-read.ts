@@ -8,11 +8,18 @@ import { Ending, RETRY_DELAY_MS } from '../../common/leader-operation.ts';
 import { type Step, StepState, type Whole } from '../order/step.ts';
 import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
 import type { CommandOperation } from './operation.ts';
-import { ReadAttempt } from './read-attempt.ts';
+import { type Guard, ReadAttempt } from './read-attempt.ts';
 import type { KeyPart, SplitCommand } from './split-command.ts';
 
 /** The first may fail only because its marks are old, and brings new ones. */
 const MARKED_ATTEMPTS = 2;
+/** With `RETRY_DELAY_MS` between them. */
+const CLAIMED_ATTEMPTS = 5;
+
+function guardOf(attempt: number): Guard {
+  if (attempt <= MARKED_ATTEMPTS) return 'marks';
+  return attempt <= MARKED_ATTEMPTS + CLAIMED_ATTEMPTS ? 'claims' : 'claimsThatOldLeadersMayDeny';
+}
 
 export class SplitRead implements Whole, ReplyOwner {
   readonly requester: Requester;
@@ -102,12 +109,12 @@ export class SplitRead implements Whole, ReplyOwner {
     const { executor } = this.#command;
     this.#divide();
     this.#attempts += 1;
-    const attempt = new ReadAttempt(executor, this.#operations, (missed) => {
+    const attempt = new ReadAttempt(executor, this.#operations, guardOf(this.#attempts), (missed) => {
       if (missed === undefined) done();
       else if (attempt.isMarked) this.#attempt(done);
       else this.#retryLater(missed, done);
     });
-    attempt.start(this.#attempts <= MARKED_ATTEMPTS);
+    attempt.start();
   }
 
   #retryLater(missed: CommandOperation, done: () => void): void {

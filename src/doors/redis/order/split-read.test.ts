@@ -1,5 +1,6 @@
 /** A read that is split over tablets shows one moment. The reader is on node 1, which leads `b`. Node 2 leads `c`, and node 3 `a`. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { Service } from '../../../cluster/view.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { RunAsk } from '../execution/run-codec.ts';
@@ -70,6 +71,30 @@ describe.each([
       doors.cluster.setLeader(tabletOf('a'), 3);
     });
     expect(await ask('MGET b a')).toEqual(['1', '1']);
+  });
+
+  test('a key that is evicted meanwhile counts as written', async () => {
+    await pipeline(reader, 'EXPIRE a 1000|CONFIG SET maxmemory-policy volatile-lru');
+    const third = await doors.single(3);
+    delayRun(async () => {
+      await inTurn('SET b 1', 'CONFIG SET maxmemory 1');
+      await expect.poll(() => third.line('EXISTS a'), { timeout: 20_000 }).toBe(0);
+    });
+    expect(await ask('MGET b a')).toEqual(['1', null]);
+  });
+
+  test('a leader of release 0.6 whose slots are never free is read without a claim', async () => {
+    doors.cluster.upgrade = { from: ClusterVersion.v0_6, waitsFor: ['n3'], older: ['n3'] };
+    doors.cluster.version += 1;
+    const router = doors.cluster.router(1);
+    const call = router.call.bind(router);
+    router.call = (node, service, request, onReply) => {
+      if (node !== 3) return call(node, service, request, onReply);
+      // A claim of no slots is denied.
+      if (service === Service.redisClaims) return call(node, service, request.subarray(0, 1), onReply);
+      void writer.line('SET a 0').then(() => call(node, service, request, onReply));
+    };
+    expect(await ask('MGET b a')).toEqual(['0', '0']);
   });
 
   test.each([0, 1])('a key that expires meanwhile counts as written (background removal: %i)', async (removes) => {
