@@ -91,6 +91,21 @@ test('SORT without sorting holds only what LIMIT chooses', async () => {
   expect(await client.line('SORT many:set BY nosort LIMIT 2998 5')).toHaveLength(2);
 });
 
+test('a count of common members, or a few of the nearest, need no room for all', async () => {
+  expect(await client.line('SINTERCARD 2 many:set many:set')).toBe(MANY);
+  expect(await client.line('ZINTERCARD 2 many:zset many:set')).toBe(MANY);
+  await client.line('GEOADD many:geo 10.001 50 far');
+  const search = 'GEOSEARCH many:geo FROMLONLAT 10 50 BYRADIUS 1 km COUNT 2';
+  expect(await client.line(search)).toEqual(['100000', '100001']);
+  expect(await client.line(`${search} DESC`)).toEqual(['far', '100000']);
+});
+
+test('a stream of large entries is trimmed, whatever becomes of their references', async () => {
+  for (let id = 1; id <= FEW; id += 1) await client.call('XADD', 'large', id, 'f', 'x'.repeat(10_000));
+  await client.last('XGROUP CREATE large g 0|XREADGROUP GROUP g c COUNT 1 STREAMS large >');
+  expect(await client.line('XTRIM large MAXLEN 1 DELREF')).toBe(FEW - 1);
+});
+
 test('what the calls of a script write is counted together', async () => {
   await client.call('SADD', 'small', ...Array.from({ length: FEW }, (_, at) => `m${at}`));
   const script = "for i=1,ARGV[1] do redis.call('SUNIONSTORE','copy'..i,KEYS[1]) end";

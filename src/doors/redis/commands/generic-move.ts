@@ -4,6 +4,7 @@
  * only while another one stands for it, so a failure can leave it in both databases but not in neither.
  */
 
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { askLeader } from '../execution/fan-out.ts';
 import { DATABASE_COUNT, slotOfDatabase } from '../keys/databases.ts';
@@ -15,6 +16,7 @@ import { arrayElements, bulkPayload, errorText, integerValue } from '../protocol
 import { slotOf } from '../protocol/slot.ts';
 import { writeDump } from '../rdb/value.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
+import { dumpProducers, restoreProducers, settingsOf } from '../streams/dump.ts';
 import { RedisStream } from '../streams/stream.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { gatherDump, readValue, writeValue } from './generic-dump.ts';
@@ -143,13 +145,14 @@ export const swapdb = {
 
 /** The stamp, with what may change beside it. */
 function stateOf(context: CommandContext, key: string, value: Buffer): string {
-  const groups = typeOf(value) === ValueType.stream ? new RedisStream(context, key, value).digestOfGroups() : '';
-  return stampOf(value) + groups;
+  if (typeOf(value) !== ValueType.stream) return stampOf(value);
+  const stream = new RedisStream(context, key, value);
+  return stampOf(value) + stream.digestOfGroups() + Object.values(settingsOf(stream) ?? {}).join();
 }
 
 const internal = { group: 'server', since: '7.2.0', internal: true, summary: 'A step of MOVE.' } as const;
 
-/** @EXPORT key: its stamp, expiry time and dump; null when it is missing. */
+/** @EXPORT key: its stamp, expiry time and dump, and from cluster version 7 on the producers of a stream; null when it is missing. */
 export const exportStep = {
   ...internal,
   name: '@EXPORT',
@@ -163,18 +166,20 @@ export const exportStep = {
       reply.null();
       return;
     }
-    reply.array(3);
+    const hasProducers = typeOf(value) === ValueType.stream && context.hasVersion(ClusterVersion.v0_7);
+    reply.array(hasProducers ? 4 : 3);
     reply.text(stateOf(context, key, value));
     reply.text(String(expireOf(value)));
     reply.bulk(writeDump(readValue(context, key, value)));
+    if (hasProducers) reply.bulk(dumpProducers(new RedisStream(context, key, value)));
   },
 } as const satisfies CommandSpec;
 
-/** @IMPORT key mode expire_ms dump: the new stamp; null when the key exists. */
+/** @IMPORT key mode expire_ms dump [producers]: the new stamp; null when the key exists. */
 export const importStep = {
   ...internal,
   name: '@IMPORT',
-  arity: 5,
+  arity: -5,
   flags: ['write'],
   run(context): void {
     const { keyspace, slot, request, reply } = context;
@@ -184,6 +189,8 @@ export const importStep = {
     const isFree = mode === 'REPLACE' || keyspace.find(slot, key) === undefined;
     if (isFree) writeValue(context, key, gatherDump(request.bytes(4)), context.number(3));
     const value = isFree ? keyspace.findStored(slot, key) : undefined;
+    if (value !== undefined && request.count > 5)
+      restoreProducers(new RedisStream(context, key, value), request.bytes(5));
     if (value === undefined) reply.null();
     else reply.text(stateOf(context, key, value));
     context.effects.commandDone(mode === 'MOVE' ? 'move' : 'copy', request);

@@ -16,6 +16,9 @@ import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { replyPosition } from './geo-position.ts';
 import { type GeoSearch, parseGeoSearch, type SearchForm } from './geo-search-arguments.ts';
 
+/** Keeps a small COUNT from sorting all the time. */
+const SPARE_MEMBERS = 64;
+
 interface Found {
   readonly member: string;
   readonly score: number;
@@ -23,9 +26,10 @@ interface Found {
   readonly distance_m: number;
 }
 
-/** Members inside the shape, in the order of its cells. With ANY no more than asked for. */
-function findMembers(sortedSet: RedisSortedSet, { shape, any, count }: GeoSearch): Found[] {
-  const found: Found[] = [];
+/** Members inside the shape, in the order of its cells. With ANY no more than asked for; with COUNT, some that cannot be chosen are left out. */
+function findMembers(sortedSet: RedisSortedSet, search: GeoSearch): Found[] {
+  const { shape, any, count } = search;
+  let found: Found[] = [];
   const gathering = new Gathering();
   const wanted = any ? count : Number.POSITIVE_INFINITY;
   for (const { start, end } of coveringRanges(shape)) {
@@ -34,6 +38,11 @@ function findMembers(sortedSet: RedisSortedSet, { shape, any, count }: GeoSearch
       const position = positionOf(score);
       const distance = distanceWithin(shape, position);
       if (distance === undefined) return true;
+      if (count > 0 && found.length >= 2 * count + SPARE_MEMBERS) {
+        found = inOrder(found, search);
+        gathering.clear();
+        for (const kept of found) gathering.hold(2, kept.member.length);
+      }
       // With its position.
       gathering.hold(2, member.length);
       return found.push({ member, score, position, distance_m: distance }) < wanted;

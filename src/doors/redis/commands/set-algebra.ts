@@ -8,8 +8,7 @@ import type { CommandContext } from '../execution/context.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { allKeys, type CommandSpec, countedKeys, oneKey } from '../table/command-spec.ts';
 
-/** Works out members; stops at `limit` of them where that saves work. */
-type Operation = (sets: readonly (RedisSet | undefined)[], limit: number) => Set<string>;
+type Operation = (sets: readonly (RedisSet | undefined)[]) => Set<string>;
 
 /** A result may be far smaller than its sets, so it is measured as it grows. */
 class Members extends Set<string> {
@@ -29,16 +28,18 @@ function findSets(context: CommandContext, first: number, end: number): (RedisSe
   return sets;
 }
 
-export const intersect: Operation = (sets, limit) => {
-  const found = new Members();
+/** Until `visit` returns false. */
+function visitCommon(sets: readonly (RedisSet | undefined)[], visit: (member: string) => boolean): void {
   const all = sets.filter((set) => set !== undefined);
-  if (all.length < sets.length) return found;
+  if (all.length < sets.length) return;
   // The smallest is walked through, the others are asked.
   const [smallest, ...others] = all.sort((a, b) => a.count - b.count);
-  smallest?.visit((member) => {
-    if (others.every((other) => other.has(member))) found.add(member);
-    return found.size < limit;
-  });
+  smallest?.visit((member) => !others.every((other) => other.has(member)) || visit(member));
+}
+
+export const intersect: Operation = (sets) => {
+  const found = new Members();
+  visitCommon(sets, (member) => found.add(member) !== undefined);
   return found;
 };
 
@@ -58,7 +59,7 @@ export const subtract: Operation = ([first, ...others]) => {
 };
 
 function answer(context: CommandContext, operation: Operation): void {
-  const members = operation(findSets(context, 1, context.request.count), Number.POSITIVE_INFINITY);
+  const members = operation(findSets(context, 1, context.request.count));
   context.reply.set(members.size);
   for (const member of members) context.reply.text(member);
 }
@@ -66,7 +67,7 @@ function answer(context: CommandContext, operation: Operation): void {
 function store(context: CommandContext, operation: Operation): void {
   const { keyspace, slot } = context;
   const target = context.key(1);
-  const members = operation(findSets(context, 2, context.request.count), Number.POSITIVE_INFINITY);
+  const members = operation(findSets(context, 2, context.request.count));
   if (members.size === 0) keyspace.remove(slot, target);
   else {
     const set = newSet(context, slot, target);
@@ -181,6 +182,8 @@ export const sintercard = {
   run(context: CommandContext): void {
     const end = keysEnd(context, 1);
     const limit = cardinalityLimit(context, end);
-    context.reply.integer(intersect(findSets(context, 2, end), limit).size);
+    let count = 0;
+    visitCommon(findSets(context, 2, end), () => ++count < limit);
+    context.reply.integer(count);
   },
 } as const satisfies CommandSpec;

@@ -120,9 +120,9 @@ function noNan(value: number): number {
   return Number.isNaN(value) ? 0 : value;
 }
 
-function compute(name: Name, { sources, aggregate, limit }: Arguments): ScoredMember[] {
+function compute(name: Name, { sources, aggregate }: Arguments): ScoredMember[] {
   if (name === 'union') return unite(sources, aggregate);
-  return name === 'intersection' ? intersect(sources, aggregate, limit) : subtract(sources);
+  return name === 'intersection' ? intersect(sources, aggregate) : subtract(sources);
 }
 
 /** From the smallest to the largest, in which order Redis adds scores up. */
@@ -146,7 +146,14 @@ function unite(sources: readonly Source[], aggregate: Aggregate): ScoredMember[]
   return [...scores].map(([member, score]) => ({ member, score })).sort(compare);
 }
 
-function intersect(sources: readonly Source[], aggregate: Aggregate, limit: number): ScoredMember[] {
+function countCommon({ sources, limit }: Arguments): number {
+  const [smallest, ...others] = bySize(sources);
+  let count = 0;
+  smallest?.visit((member) => others.some((other) => other.score(member) === undefined) || ++count < limit);
+  return count;
+}
+
+function intersect(sources: readonly Source[], aggregate: Aggregate): ScoredMember[] {
   const [smallest, ...others] = bySize(sources);
   const found: ScoredMember[] = [];
   const gathering = new Gathering();
@@ -158,7 +165,7 @@ function intersect(sources: readonly Source[], aggregate: Aggregate, limit: numb
       score = aggregate(score, noNan(other.weight * its));
     }
     gathering.hold(1, member.length);
-    return found.push({ member, score }) < limit;
+    return found.push({ member, score }) > 0;
   });
   return found.sort(compare);
 }
@@ -234,7 +241,7 @@ export const zintercard = {
   summary: 'Counts the members that all sorted sets have.',
   complexity: 'O(N K), N members of the smallest of K sets',
   run(context: CommandContext): void {
-    context.reply.integer(compute('intersection', parse(context, 1, 'intersection', 'count')).length);
+    context.reply.integer(countCommon(parse(context, 1, 'intersection', 'count')));
   },
 } as const satisfies CommandSpec;
 

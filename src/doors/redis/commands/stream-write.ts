@@ -3,7 +3,7 @@
 import type { CommandContext } from '../execution/context.ts';
 import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
 import { formatId, ID_MAX, makeId, parseId, type StreamId, timeOf } from '../streams/id.ts';
-import { idOfContent, Producers } from '../streams/producers.ts';
+import { idOfContent, Producers, SETTINGS_MAX } from '../streams/producers.ts';
 import { isReferenceRule, type ReferenceRule, References } from '../streams/references.ts';
 import { findStream, RedisStream } from '../streams/stream.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
@@ -98,13 +98,19 @@ function trim(stream: RedisStream, options: Options): number {
   const step = Math.max(1, Math.min(TRIM_STEP, Math.floor(TRIM_STEP_BYTES / stream.meanEntryBytes)));
   if (isApproximate && count < stream.length) count -= count % step;
   if (count === 0) return 0;
-  if (rule !== 'KEEPREF') return trimReleased(stream, new References(stream, rule), count, minId);
+  if (rule !== 'KEEPREF') return trimReleased(stream, new References(stream, rule), count, step, minId);
   stream.trim(count, isApproximate ? undefined : minId);
   return count;
 }
 
-/** Removes up to `count` of the oldest entries, passing over those that have to stay. */
-function trimReleased(stream: RedisStream, references: References, count: number, minId: StreamId | undefined): number {
+/** Removes up to `count` of the oldest entries, passing over those that have to stay. It holds `step` of them at a time. */
+function trimReleased(
+  stream: RedisStream,
+  references: References,
+  count: number,
+  step: number,
+  minId: StreamId | undefined,
+): number {
   const { length } = stream;
   let end = references.bound ?? ID_MAX;
   if (minId !== undefined && minId <= end) end = minId - 1n;
@@ -113,7 +119,7 @@ function trimReleased(stream: RedisStream, references: References, count: number
     if (unreferenced > 0) stream.trim(unreferenced);
   }
   for (let start = 0n; length - stream.length < count;) {
-    const page = stream.range({ start, end, count: Math.min(TRIM_STEP, count - (length - stream.length)) });
+    const page = stream.range({ start, end, count: Math.min(step, count - (length - stream.length)) });
     if (page.length === 0) break;
     for (const { id } of page) {
       if (references.release(id)) stream.drop(id);
@@ -200,8 +206,8 @@ export const xadd = {
 } as const satisfies CommandSpec;
 
 const IDMP_LIMITS = new Map([
-  ['IDMP-DURATION', { max: 86_400, unit: 'seconds' }],
-  ['IDMP-MAXSIZE', { max: 10_000, unit: 'entries' }],
+  ['IDMP-DURATION', { max: SETTINGS_MAX.duration_s, unit: 'seconds' }],
+  ['IDMP-MAXSIZE', { max: SETTINGS_MAX.size, unit: 'entries' }],
 ]);
 
 export const xcfgset = {
@@ -213,7 +219,7 @@ export const xcfgset = {
   arity: -2,
   flags: ['write', 'fast'],
   keys: [oneKey(1, 'RW', 'update')],
-  note: 'DUMP, and so MOVE and export, leave out these settings and the ids.',
+  note: 'The dump of a stream with other settings than the defaults needs Redis 8.6, and has no ids. An exported file has neither.',
   run(context: CommandContext): void {
     const { request } = context;
     const stream = findStream(context, context.key(1));

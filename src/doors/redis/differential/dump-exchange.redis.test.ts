@@ -1,12 +1,12 @@
 /** What DUMP of a real Redis gives can be restored here, and the other way round. */
 import type { ChildProcess } from 'node:child_process';
 import * as fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 import type { Word } from './family.test-support.ts';
 import { member, score, some, someOf, value } from './family.test-support.ts';
-import { hasRedis, startRedis } from './redis-server.test-support.ts';
+import { CURRENT, hasCurrent, hasRedis, startRedis, startServer } from './redis-server.test-support.ts';
 
 const KEY = '{t}k';
 
@@ -106,4 +106,23 @@ describe.skipIf(!hasRedis())('DUMP and RESTORE against redis-server 7 (skipped w
       { numRuns: 150 },
     );
   });
+});
+
+test.skipIf(!hasCurrent)('the settings of XCFGSET go to Redis 8 and back (skipped without REDIS_8_BIN)', async () => {
+  const doors = await startDoors();
+  const { server, client: theirs } = await startServer(CURRENT.redis);
+  onTestFinished(() => {
+    server.kill('SIGKILL');
+    return doors.stop();
+  });
+  const ours = await doors.single();
+  await ours.last(`XADD ${KEY} 1 f v|XGROUP CREATE ${KEY} g 0|XREADGROUP GROUP g c STREAMS ${KEY} >`);
+  await ours.line(`XCFGSET ${KEY} IDMP-DURATION 1000 IDMP-MAXSIZE 7`);
+  for (const [from, to] of [
+    [ours, theirs],
+    [theirs, ours],
+  ] as const) {
+    expect(await to.call('RESTORE', KEY, '0', await dumpOf(from), 'REPLACE')).toBe('OK');
+    expect(String(await to.call('XINFO', 'STREAM', KEY))).toContain('idmp-duration,1000,idmp-maxsize,7');
+  }
 });

@@ -1,14 +1,15 @@
 /**
  * A stream in the RDB format: nodes of entries, counters, consumer groups. Revision 1 is that of Redis 5 and 6,
  * 2 (Redis 7.0) adds the counters behind a group's lag, 3 (7.2) the time at which a consumer was last active,
- * 4 (8.6) the ids by which XADD recognises repeats, which are dropped, 5 (8.8) the entries that XNACK has released.
- * Revision 2 is written.
+ * 4 (8.6) the settings of XCFGSET, and the ids by which XADD recognises repeats, which are dropped, 5 (8.8) the entries that XNACK has released.
+ * Revision 2 is written, which more servers read, or 4 for a stream with settings of its own.
  *
  * A node is a base id and a listpack:
  *   live | deleted | number of shared fields | field* | 0
  *   then each entry: flags | ms - base | sequence - base | (value* or number of fields | (field value)*) | its size
  */
 import { ID_BYTES, idKey, makeId, readId, type StreamId, sequenceOf, timeOf } from '../streams/id.ts';
+import { customSettings, type ProducerSettings } from '../streams/producers.ts';
 import type { DumpWriter } from './dump-writer.ts';
 import { readListpack, writeListpack } from './packed-formats.ts';
 import { RdbError } from './rdb-error.ts';
@@ -46,6 +47,8 @@ export interface RdbStream {
   readonly maxDeletedId: StreamId;
   readonly entriesAdded: bigint;
   readonly groups: readonly RdbGroup[];
+  /** Undefined for the defaults. */
+  readonly settings?: ProducerSettings | undefined;
 }
 
 const Flag = { deleted: 1n, sharedFields: 2n } as const;
@@ -72,16 +75,17 @@ export function readStream(reader: RdbReader, revision: number): RdbStream {
   const maxDeletedId = revision > 1 ? readParts(reader) : 0n;
   const entriesAdded = revision > 1 ? reader.bigLength() : BigInt(entries.length);
   const groups = readList(reader, () => readGroup(reader, revision));
-  if (revision > 3) skipProducers(reader);
+  const settings = revision > 3 ? readSettings(reader) : undefined;
   check(areDistinct(groups) && entriesAdded < 2n ** 63n);
-  return { type: 'stream', entries, lastId, maxDeletedId, entriesAdded, groups };
+  return { type: 'stream', entries, lastId, maxDeletedId, entriesAdded, groups, settings };
 }
 
 /** duration | size | (producer | (its id | entry id)*)* | added | repeated */
-function skipProducers(reader: RdbReader): void {
-  readParts(reader);
+function readSettings(reader: RdbReader): ProducerSettings | undefined {
+  const settings = { duration_s: Number(reader.bigLength()), size: Number(reader.bigLength()) };
   readList(reader, () => [reader.blob(), readList(reader, () => [reader.blob(), readParts(reader)])]);
   readParts(reader);
+  return customSettings(settings);
 }
 
 function readNode(baseBytes: Buffer, items: readonly string[]): RdbEntry[] {
@@ -152,7 +156,7 @@ function writeParts(writer: DumpWriter, id: StreamId): void {
 
 export function writeStream(
   writer: DumpWriter,
-  { entries, lastId, maxDeletedId, entriesAdded, groups }: RdbStream,
+  { entries, lastId, maxDeletedId, entriesAdded, groups, settings }: RdbStream,
 ): void {
   writer.length(Math.ceil(entries.length / NODE_ENTRIES));
   for (let at = 0; at < entries.length; at += NODE_ENTRIES) writeNode(writer, entries.slice(at, at + NODE_ENTRIES));
@@ -160,7 +164,8 @@ export function writeStream(
   for (const id of [lastId, entries[0]?.id ?? 0n, maxDeletedId]) writeParts(writer, id);
   writer.bigLength(entriesAdded);
   writer.length(groups.length);
-  for (const group of groups) writeGroup(writer, group);
+  for (const group of groups) writeGroup(writer, group, settings === undefined ? 2 : 4);
+  if (settings !== undefined) for (const number of [settings.duration_s, settings.size, 0, 0, 0]) writer.length(number);
 }
 
 function writeNode(writer: DumpWriter, entries: readonly RdbEntry[]): void {
@@ -173,7 +178,7 @@ function writeNode(writer: DumpWriter, entries: readonly RdbEntry[]): void {
   writer.blob(writeListpack([BigInt(entries.length), 0n, 0n, 0n, ...items]));
 }
 
-function writeGroup(writer: DumpWriter, { name, lastId, entriesRead, consumers }: RdbGroup): void {
+function writeGroup(writer: DumpWriter, { name, lastId, entriesRead, consumers }: RdbGroup, revision: number): void {
   writer.text(name);
   writeParts(writer, lastId);
   writer.bigLength(entriesRead);
@@ -188,6 +193,7 @@ function writeGroup(writer: DumpWriter, { name, lastId, entriesRead, consumers }
   for (const consumer of consumers) {
     writer.text(consumer.name);
     writer.moment(BigInt(consumer.seen_ms));
+    if (revision > 2) writer.moment(BigInt(consumer.active_ms));
     writer.length(consumer.pending.length);
     for (const { id } of consumer.pending) writer.raw(idKey(id));
   }

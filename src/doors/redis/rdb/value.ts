@@ -17,6 +17,8 @@ import { type RdbStream, readStream, writeStream } from './stream.ts';
 const RDB_VERSION = 9;
 /** Redis 7.0's, for streams. */
 const RDB_VERSION_STREAMS = 10;
+/** Redis 8.6's, for streams with the settings of XCFGSET. */
+const RDB_VERSION_STREAM_SETTINGS = 13;
 /** Valkey 9's, for hashes with fields that expire. From here on, forms above 21 are not those of Redis. */
 export const RDB_VERSION_VALKEY = 80;
 /** Redis 7.4's, for the same. */
@@ -218,8 +220,11 @@ function notEmpty<T>(elements: readonly T[]): readonly T[] {
 
 // ---- writing
 
-/** `dialect` matters only for a hash with fields that expire: neither server reads the form of the other. */
-export function writeDump(value: RdbValue, dialect: Dialect = 'valkey'): Buffer {
+/**
+ * `dialect`: the server that a file is meant for. Neither reads the other's form of a hash with fields that expire. A stream then goes
+ * without its settings, which would keep Valkey and most releases of Redis from reading the whole file.
+ */
+export function writeDump(value: RdbValue, dialect?: Dialect): Buffer {
   const writer = new DumpWriter();
   if (value.type === 'string') {
     writer.byte(Form.string);
@@ -243,10 +248,11 @@ export function writeDump(value: RdbValue, dialect: Dialect = 'valkey'): Buffer 
     writer.byte(MODULE_FORM);
     writeJson(writer, value);
   } else if (value.type === 'stream') {
-    writer.byte(Form.stream2);
-    writeStream(writer, value);
-    return writer.finish(RDB_VERSION_STREAMS);
-  } else return writeHash(writer, value.fields, dialect);
+    const settings = dialect === undefined ? value.settings : undefined;
+    writer.byte(settings === undefined ? Form.stream2 : Form.stream4);
+    writeStream(writer, { ...value, settings });
+    return writer.finish(settings === undefined ? RDB_VERSION_STREAMS : RDB_VERSION_STREAM_SETTINGS);
+  } else return writeHash(writer, value.fields, dialect ?? 'valkey');
   return writer.finish(RDB_VERSION);
 }
 

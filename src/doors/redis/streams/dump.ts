@@ -1,7 +1,10 @@
 /** A whole stream as plain values and back, for DUMP and RESTORE. */
 import { Gathering, TEXT_BYTES } from '../collections/gathering.ts';
+import { DumpWriter } from '../rdb/dump-writer.ts';
+import { RdbReader } from '../rdb/rdb-reader.ts';
 import type { RdbStream } from '../rdb/stream.ts';
 import { ALL_IDS, ConsumerGroup } from './group.ts';
+import { customSettings, PRODUCER_KEYS, type ProducerSettings, Producers } from './producers.ts';
 import { fieldsOf, type RedisStream } from './stream.ts';
 
 export function dumpStream(stream: RedisStream): RdbStream {
@@ -18,7 +21,29 @@ export function dumpStream(stream: RedisStream): RdbStream {
     entriesRead: group.entriesRead,
     consumers: group.owners().map((consumer) => ({ ...consumer, pending: group.pendingIn(ALL_IDS, consumer) })),
   }));
-  return { type: 'stream', entries, lastId, maxDeletedId, entriesAdded, groups };
+  return { type: 'stream', entries, lastId, maxDeletedId, entriesAdded, groups, settings: settingsOf(stream) };
+}
+
+export function settingsOf({ space }: RedisStream): ProducerSettings | undefined {
+  return customSettings(new Producers(space, 0).state);
+}
+
+/** All that idempotent XADD remembers, as it is stored. A dump has no place for it, since only hashes of the names are kept. */
+export function dumpProducers({ space }: RedisStream): Buffer {
+  const writer = new DumpWriter();
+  const gathering = new Gathering();
+  space.scan(...PRODUCER_KEYS, false, (key, value) => {
+    gathering.write(1, key.length + value.length);
+    writer.text(key);
+    writer.blob(value);
+    return true;
+  });
+  return writer.toBuffer();
+}
+
+export function restoreProducers({ space }: RedisStream, bytes: Buffer): void {
+  const reader = new RdbReader(bytes, bytes.length);
+  while (!reader.done) space.put(reader.string(), Buffer.from(reader.blob()));
 }
 
 /** Fills a new stream, which the caller saves. */
@@ -27,6 +52,8 @@ export function restoreStream(stream: RedisStream, dump: RdbStream): RedisStream
   stream.lastId = dump.lastId;
   stream.maxDeletedId = dump.maxDeletedId;
   stream.entriesAdded = dump.entriesAdded;
+  if (dump.settings !== undefined)
+    new Producers(stream.space, 0).configure(dump.settings.duration_s, dump.settings.size);
   for (const { name, lastId, entriesRead, consumers } of dump.groups) {
     const group = ConsumerGroup.create(stream, name, lastId, entriesRead);
     for (const each of consumers) {

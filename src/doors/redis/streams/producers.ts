@@ -15,12 +15,30 @@ import type { ElementSpace } from '../collections/element-space.ts';
 import { afterPrefix, u64 } from '../keys/key-layout.ts';
 import { ID_BYTES, readId, type StreamId, writeId } from './id.ts';
 
+/** The first of those keys, and the one behind the last. */
+export const PRODUCER_KEYS = ['i', 'n'] as const;
+
 const NUMBER_BYTES = 6;
 const HASH_BYTES = 20;
 /** With each addition, which is more than it adds. */
 const REMOVALS_MAX = 16;
 const DEFAULTS = { duration_s: 100, size: 100, producers: 0, ids: 0, added: 0, repeated: 0 };
 const FIELDS = Object.keys(DEFAULTS) as (keyof typeof DEFAULTS)[];
+
+/** What XCFGSET sets. */
+export interface ProducerSettings {
+  readonly duration_s: number;
+  readonly size: number;
+}
+
+export const SETTINGS_MAX: ProducerSettings = { duration_s: 86_400, size: 10_000 };
+
+/** Undefined for the defaults, and for what XCFGSET would not take. */
+export function customSettings({ duration_s, size }: ProducerSettings): ProducerSettings | undefined {
+  const isValid = Math.min(duration_s, size) >= 1 && duration_s <= SETTINGS_MAX.duration_s && size <= SETTINGS_MAX.size;
+  const isDefault = duration_s === DEFAULTS.duration_s && size === DEFAULTS.size;
+  return isValid && !isDefault ? { duration_s, size } : undefined;
+}
 
 export class Producers {
   readonly state = { ...DEFAULTS };

@@ -89,6 +89,24 @@ test('idempotent XADD forgets an id after its time, and leaves nothing of it beh
   expect(doors.cluster.entries().size).toBe(size);
 });
 
+test.each(['MOVE s 1', 'COPY s s DB 1'])('%s keeps what idempotent XADD remembers, and for how long', async (line) => {
+  const first = await client.last('XADD s 1 f v|XCFGSET s IDMP-DURATION 1000|XADD s IDMP p a * f v');
+  expect(await client.line(line)).toBe(1);
+  doors.clock.offset_ms = 500_000;
+  expect(await client.last('SELECT 1|XADD s IDMP p a * f v')).toBe(first);
+});
+
+test('DUMP and RESTORE keep the settings of XCFGSET', async () => {
+  await client.last(
+    'XADD {s} 1 f v|XGROUP CREATE {s} g 0|XREADGROUP GROUP g c STREAMS {s} >|XCFGSET {s} IDMP-DURATION 1000',
+  );
+  const copy = "return redis.call('RESTORE',KEYS[2],0,redis.call('DUMP',KEYS[1]))";
+  expect(await client.call('EVAL', copy, 2, '{s}', '{s}copy')).toBe('OK');
+  const first = await client.line('XADD {s}copy IDMP p a * f v');
+  doors.clock.offset_ms = 500_000;
+  expect(await client.line('XADD {s}copy IDMP p a * f v')).toBe(first);
+});
+
 test('a blocked CLAIM gets an entry when it becomes due, and one that is released', async () => {
   await fill(client, 1);
   await client.last('XGROUP CREATE s g 0|XREADGROUP GROUP g a STREAMS s >');
