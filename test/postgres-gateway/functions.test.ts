@@ -318,6 +318,16 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     ['a view behind another', `CREATE VIEW v AS SELECT ${SET_UNKNOWN}; CREATE VIEW w AS TABLE v`, 'TABLE w'],
     ["a view's function", `${RUN}; CREATE VIEW v AS SELECT f('SET app.unknown = b')::text`, 'TABLE v'],
     [
+      'a condition from a table',
+      `${ORDERS(`${SET_UNKNOWN} = 'b'`)}; ${body("EXECUTE 'SELECT FROM pg_am WHERE ' || (TABLE orders)")}`,
+      'SELECT f()',
+    ],
+    [
+      'a condition that is passed from a table',
+      `${ORDERS(`${SET_UNKNOWN} = 'b'`)}; ${body("EXECUTE 'SELECT FROM pg_am WHERE ' || condition", 'condition text')}`,
+      'SELECT f(text) FROM orders',
+    ],
+    [
       'a condition that is passed to a function',
       body("EXECUTE 'SELECT FROM pg_am WHERE ' || condition", 'condition text'),
       `SELECT f($$${SET_UNKNOWN} = 'b'$$)`,
@@ -338,8 +348,8 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     ['a view', `CREATE VIEW v AS SELECT ${SET_BOTH}`, 'TABLE v'],
     ['a default', `CREATE TABLE t (n text DEFAULT ${SET_BOTH})`, 'INSERT INTO t DEFAULT VALUES'],
     [
-      'a condition from a table',
-      `${ORDERS(`${SET_BOTH} = 'bb'`)}; ${body("EXECUTE 'SELECT FROM pg_am WHERE ' || (TABLE orders)")};
+      'a value from a table',
+      `${ORDERS(SET_BOTH)}; ${body("EXECUTE 'SELECT FROM pg_am WHERE amname = ' || (TABLE orders)")};
         CREATE POLICY own ON orders USING (text = current_setting('app.tenant'))`,
       'SELECT f()',
     ],

@@ -6,7 +6,7 @@ import type { ServerConnection } from '../pool/server-connection.ts';
 import { errorResponse } from '../protocol/messages.ts';
 import { RoleSync } from '../roles/role-keeper.ts';
 import type { CallGraph } from '../sql/call-graph.ts';
-import { Leaves, UNSEEN } from '../sql/session-state.ts';
+import { Leaves, NEVER_DUE } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import { Due, dueAfter, isSetAsAnother, type Step } from './after-transaction.ts';
 import type { ClientOutput } from './client-output.ts';
@@ -67,7 +67,7 @@ export class Settling {
   /** A suspicion pins nobody. Whoever names a function that sets unknown names was pinned for that (translator.ts). */
   #owe(leaves: number): void {
     const { machine, connection } = this.#session;
-    machine.owe(leaves & ~UNSEEN);
+    machine.owe(leaves & ~NEVER_DUE);
     if (leaves & Leaves.unread && connection !== null) connection.marks |= Mark.unreadSettings;
   }
 

@@ -317,6 +317,7 @@ export class Translator {
       // The function may execute what it is passed.
       if (
         leaves & Leaves.unknownNames ||
+        (leaves & Leaves.runsFragment && pool.functions.calls.runsColumn(bytes.latin1Slice(start, end))) ||
         hasLastingSetConfig(bytes.latin1Slice(start, end) + bind.latin1Slice(bindStart, bindEnd))
       )
         this.#session.pin('setting');

@@ -3,8 +3,10 @@
  * of them writes and it is a trigger's, or when it is attached to something else, as to a view or an operator. Names are compared by
  * the hash of their first word, wherever that stands, so mistakes are towards yes.
  */
+import { statementsOf } from '../../../postgres-rules/tokens.ts';
 import { hashStep } from './keywords.ts';
-import { Leaves, UNSEEN } from './session-state.ts';
+import { Leaves, NEVER_DUE, UNSEEN } from './session-state.ts';
+import { passesColumn } from './stored-text.ts';
 import { QUERY_RUNNERS } from './weak-commits.ts';
 
 /** PostgreSQL cuts longer names. */
@@ -55,7 +57,7 @@ export class CallGraph {
         if (isAttached || !/\w/.test(name)) this.byAttached |= kind === 'eventTrigger' ? leaves & ~UNSEEN : leaves;
         // Few roles may ask whether they have an origin, and the others would stay pinned on a mere suspicion.
         // What dynamic SQL hides is judged by its own text (dynamic-sql.ts).
-        if (!isOfExtension || isFired) byDynamic |= leaves & ~(Leaves.origin | UNSEEN);
+        if (!isOfExtension || isFired) byDynamic |= leaves & ~(Leaves.origin | NEVER_DUE);
         const isBare = kind !== 'function' || isFired;
         const isOfDefinitions = kind === 'eventTrigger' && isAttached;
         for (const word of isFired ? FIRING_WORDS : isOfDefinitions ? DEFINING_WORDS : [name])
@@ -79,6 +81,13 @@ export class CallGraph {
       leaves |= isMereWord ? named & ~UNSEEN : named;
     }
     return leaves;
+  }
+
+  /** Whether a text passes a column of a table to a function that may execute it. */
+  runsColumn(sql: string): boolean {
+    const runsFragment = (name: string): boolean =>
+      ((this.#byWord.get(wordsIn(name)[0] ?? 0) ?? 0) & Leaves.runsFragment) !== 0;
+    return statementsOf(sql).some((tokens) => passesColumn(tokens, runsFragment));
   }
 
   /** Whether that is news. */

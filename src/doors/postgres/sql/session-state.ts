@@ -27,10 +27,15 @@ export const Leaves = {
   unread: 1 << 16,
   /** Nobody can tell the names of the settings that it makes, and PostgreSQL does not list them. So the session is pinned. */
   unknownNames: 1 << 17,
+  /** It executes a piece of SQL that it may be passed, so it sets unknown names for a caller that passes a column. */
+  runsFragment: 1 << 18,
 } as const;
 
-/** The bits that mark the backend or pin the session at once, and are never due. */
+/** The bits that mark the backend or pin the session at once. */
 export const UNSEEN = Leaves.unread | Leaves.unknownNames;
+
+/** No backend is asked for these. */
+export const NEVER_DUE = UNSEEN | Leaves.runsFragment;
 
 export function leavesOf({
   customSettings,
