@@ -379,7 +379,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
         await cured('postgres-readers', primary);
         await runSql(primary, "SELECT FROM pg_create_logical_replication_slot('uncopied', 'test_decoding')");
         await finds('postgres-slot-uncopied', primary);
-        expect(await folkmoot('pg', 'switchover', hostFlag(primary))).toMatchObject({ code: 0 });
+        expect(await folkmoot('pg', 'switchover', '--force', hostFlag(primary))).toMatchObject({ code: 0 });
         await finds('postgres-slot-lost', primary);
       });
 

@@ -43,7 +43,7 @@ test.skipIf(!hasPostgres || CHROMIUM === undefined)(
     const shows = (text: RegExp) => expect.poll(() => ui.page.locator('body').textContent()).toMatch(text);
     await shows(/group 1.*group 2.*Readers: 1 of 2.*reader.*changesidle/);
 
-    await run('pg', 'switchover', '--group=2');
+    await run('pg', 'switchover', '--group=2', '--force');
     await hasMetric('group_slots_lost', 'group="2"', '1');
     await expect.poll(doctor).toContain('Group 2: the replication slot changes was lost');
     await shows(/group 2.*Slots lost with a primary: changes/);

@@ -142,7 +142,11 @@ describe.skipIf(!hasPostgres)(`followers that do not vote${needsPostgres}`, () =
     await runSql(primary, "SELECT FROM pg_create_logical_replication_slot('uncopied', 'test_decoding')");
     await untilGroup(cluster, 'the slot', ({ slots = [] }) => slots.some(({ name }) => name === 'uncopied'));
     const { epoch } = await groupOf(cluster);
-    expect(await command('pg', 'switchover')).toMatchObject({ code: 0 });
+    expect(await command('pg', 'switchover')).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/uncopied.*--force/s),
+    });
+    expect(await command('pg', 'switchover', '--force')).toMatchObject({ code: 0 });
     await untilGroup(cluster, 'the reader, and the loss', (group) => {
       const isLost = group.lostSlots?.some(({ name }) => name === 'uncopied') === true;
       return group.epoch > epoch && isLost && group.servers.some(({ role }) => role === 'reader');

@@ -136,7 +136,6 @@ async function dropSlot(primary: ClusterNode, name: string): Promise<void> {
 async function expectRefusalUnlessForced(cluster: Cluster, primary: ClusterNode): Promise<void> {
   const host = `--host=${primary.host}:${primary.ports.admin}`;
   const switchOver = (...flags: string[]) => folkmoot('pg', 'switchover', host, ...flags);
-  await runSql(primary, "SELECT pg_create_logical_replication_slot('unmarked', 'pgoutput')");
   await runSql(primary, "SELECT pg_create_logical_replication_slot('unread', 'pgoutput')");
   // It is marked for copying only when all standbys are past it.
   const later = await askServer(primary, 'SELECT txid_current()');
@@ -153,9 +152,9 @@ async function expectRefusalUnlessForced(cluster: Cluster, primary: ClusterNode)
     folkmoot('drain', primary.name, host, '--dry-run'),
   ]);
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*--force/s) });
-  expect(refused.stderr).not.toContain('unmarked');
   expect(notDrained).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*drain \S+ --force/s) });
   expect(dryRun).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*drain \S+ --force/s) });
+  await runSql(primary, "SELECT pg_create_logical_replication_slot('unmarked', 'pgoutput')");
   expect(await switchOver('--force')).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/slot unmarked.*slot unread/s),

@@ -127,7 +127,7 @@ export class GroupOperations {
       const plan = this.#plan(target, slots ?? this.#reportedSlots(), obstaclesOf, prepared);
       const lasting = obstaclesOf(plan.successor.node);
       const hadSlots = plan.slots.length > 0 || (plan.record.slots?.names.length ?? 0) > 0;
-      const unknown = slots === null && this.#canCopySlots() ? [unknownSlots(hadSlots)] : [];
+      const unknown = slots === null && (hadSlots || this.#canCopySlots()) ? [unknownSlots(hadSlots)] : [];
       const obstacles = [...unknown, ...plan.obstacles, ...lasting];
       if (blockersAmong(obstacles, options).length === 0) return { ...plan, obstacles };
       if (clock.monotonic_ms() >= end_ms || blockersAmong(lasting, options).length > 0)

@@ -90,7 +90,7 @@ export function reportedSlots(primary: MemberReport | null): SlotAtStake[] {
   return valid.map(({ name, isActive }) => ({ name, isActive, isFailover: true }));
 }
 
-/** `canCopy`: the group is one whose standbys copy slots. What no waiting can save does not block. */
+/** `canCopy`: the group is one whose standbys copy slots. What no waiting can save does not block here, but in planned/obstacle-list.ts. */
 export function slotObstacles(
   slots: readonly SlotAtStake[],
   successor: string,

@@ -30,16 +30,17 @@ describe.skipIf(needsPostgres !== '')(`planned operations${needsPostgres}`, PATI
     await ask("SELECT pg_create_logical_replication_slot('changes', 'pgoutput')", 'shop');
     await ask('CREATE UNLOGGED TABLE public.scratch ()', 'shop');
     await ask("BEGIN; PREPARE TRANSACTION 'half'", 'shop');
-    expect(await verdicts({ operation: 'switchover' })).toEqual(['warn unlogged']);
+    expect(await verdicts({ operation: 'switchover' })).toEqual(['refuse slot', 'warn unlogged']);
+    expect(await verdicts({ operation: 'removal' })).toEqual(['refuse slot']);
     expect(await verdicts({ operation: 'switch' })).toEqual(['refuse unlogged', 'refuse slot']);
     expect(await verdicts({ operation: 'promotion' })).toEqual(['warn unlogged']);
     expect(await verdicts(shop)).toEqual(['refuse unlogged', 'refuse slot', 'forbid prepared', 'warn pg_dumpall']);
     expect(await verdicts(blog)).toEqual(['warn pg_dumpall']);
     await expect
       .poll(() => verdicts({ operation: 'upgrade' }))
-      .toEqual(['warn unlogged', 'warn slot', 'refuse prepared']);
+      .toEqual(['refuse slot', 'warn unlogged', 'refuse prepared']);
     await ask('INSERT INTO public.scratch DEFAULT VALUES', 'shop');
-    expect(await verdicts({ operation: 'switchover' })).toEqual(['refuse unlogged', 'warn unlogged']);
+    expect(await verdicts({ operation: 'switchover' })).toEqual(['refuse unlogged', 'refuse slot', 'warn unlogged']);
     expect(await verdicts({ operation: 'upgrade' })).toContain('refuse unlogged');
 
     await ask("CREATE SUBSCRIPTION feed CONNECTION '' PUBLICATION p WITH (connect = false)", 'shop');

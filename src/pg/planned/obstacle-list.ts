@@ -10,6 +10,7 @@ import { LEAVING } from '../../postgres-rules/names.ts';
 import { changesRoles } from '../../postgres-rules/role-changes.ts';
 import type { Ask } from '../group/ask-server.ts';
 import { filledUnloggedTables, WITH_UNLOGGED } from '../group/unlogged.ts';
+import { IS_INVALID } from '../server/slots.ts';
 import { transactionsOlderThan } from './old-transactions.ts';
 
 export type Plan =
@@ -29,6 +30,10 @@ interface Check {
 }
 
 const LOGICAL_SLOTS = 'SELECT slot_name FROM pg_replication_slots JOIN affected ON oid = datoid';
+const VALID_SLOTS = `SELECT slot_name FROM pg_replication_slots s
+  WHERE slot_type = 'logical' AND NOT temporary AND (${IS_INVALID}) IS NOT TRUE`;
+/** The column is there from PostgreSQL 17 on. */
+const IS_COPIED = `to_jsonb(s) @> '{"failover": true}'`;
 const PREPARED = 'SELECT gid FROM pg_prepared_xacts JOIN affected ON datname = database';
 const END_PREPARED = 'End them with COMMIT PREPARED or ROLLBACK PREPARED.';
 /** The setting may be there without the library. */
@@ -48,6 +53,13 @@ const CHECKS: readonly Check[] = [
     find: filledUnloggedTables,
     problem: (names) => `a change of the primary empties unlogged tables that have contents: ${names}`,
     cure: 'Keep them with ALTER TABLE ... SET LOGGED, or empty them with TRUNCATE.',
+  },
+  {
+    // A switchover waits for the copies of the others (group/successor.ts).
+    verdicts: { switchover: 'refuse', upgrade: 'refuse', removal: 'refuse' },
+    find: `${VALID_SLOTS} AND NOT ${IS_COPIED}`,
+    problem: (names) => `a change of the primary loses replication slots that are never copied to standbys: ${names}`,
+    cure: 'Let their consumers catch up, drop the slots, and make them anew afterwards.',
   },
   {
     verdicts: {
@@ -83,7 +95,7 @@ const CHECKS: readonly Check[] = [
   },
   {
     verdicts: { upgrade: 'warn' },
-    find: `${LOGICAL_SLOTS} WHERE NOT temporary`,
+    find: `${VALID_SLOTS} AND ${IS_COPIED}`,
     problem: (names) => `replication slots may have to be made anew after the upgrade: ${names}`,
     cure: 'Let their consumers catch up first.',
   },
