@@ -63,6 +63,8 @@ export class Follower {
   };
   /** The generation with which it has marked the target. */
   #marked = 0;
+  /** The time of the promotion that `#marked` is of. An operator may have deleted the mark of a withdrawn one. */
+  #markedFor_ms: number | undefined;
   #isMarking = false;
   #stagedSql: { readonly step: number; readonly point: unknown } | undefined;
 
@@ -193,6 +195,8 @@ export class Follower {
     const { step, steps, point } = record;
     if (follows?.(record) === false) return false;
     this.#activity.awaits('target');
+    if (record.promotion?.time_ms !== this.#markedFor_ms) this.#marked = 0;
+    this.#markedFor_ms = record.promotion?.time_ms;
     if (record.owesMark) {
       await this.#mark(record.generation, record);
       await standby.change({ type: 'marked', steps });

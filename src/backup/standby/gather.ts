@@ -21,10 +21,11 @@ export interface SwitchOutlook {
 
 export async function beforePromotion(link: StandbyLink, phase: Phase, isRehearsal: boolean): Promise<Obstacle[]> {
   const { wait_ms } = HURRIED;
+  // A demoted primary is refused if its target is silent, so a slow one gets more time.
   if (phase === 'demoting' || phase === 'demoted')
     return lookAhead({
       step: 'promote',
-      standby: await factsOf(link, { targets: { ownAge_ms: 0, wait_ms } }),
+      standby: await factsOf(link, { targets: { ownAge_ms: 0, wait_ms: PLANNED_WAIT_MS } }),
       isRehearsal,
     });
   if (phase !== 'following') return [];

@@ -1,5 +1,6 @@
 /** The commands against the record's own rules, with SQL that loses its data at a chosen moment. */
-import { expect, test } from 'vitest';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, onTestFinished, test } from 'vitest';
 import type { Asker } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { type Change, changed, FIRST_PRIMARY } from '../../cluster/standby/transitions.ts';
@@ -62,6 +63,31 @@ test('without a follower, all or nothing is withdrawn after a minute, and a late
   expect(west.state.now_ms).toBeGreaterThanOrEqual(60_000);
   await west.link.change({ type: 'request-promotion', steps: 0, request: { ...ALL_OR_NOTHING, time_ms: 0 } });
   expect(west.state.record).toMatchObject({ phase: 'following', promotion: undefined });
+});
+
+test('a promotion marks the target anew, since the mark of a withdrawn one may have been deleted', async () => {
+  const west = clusterAt('west', FOLLOWING);
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  let marks = 0;
+  let isSilent = false;
+  const answer = async () => (isSilent ? Promise.reject(new Error('no answer')) : null);
+  const markPromoted = async () => {
+    marks += 1;
+    isSilent = marks === 1;
+  };
+  const feed = { next: answer, promotion: answer, claim: async () => {}, markPromoted };
+  const pacing = { ...PACING, sleep: () => nextTurn() };
+  const open = async () => ({ feed: feed as never });
+  const place = { target: 'east', delay_ms: 0, backupTo: null };
+  void new Follower({ ...pacing, ...place, signal: stop.signal, standby: west.link, open }).run();
+  await expect(promote(west.link, { ...ALL_OR_NOTHING, failsFast: true }, pacing)).rejects.toMatchObject({
+    cure: expect.stringContaining('old primary refuses writes'),
+  });
+  isSilent = false;
+  west.state.now_ms += 1;
+  await promote(west.link, ALL_OR_NOTHING, pacing);
+  expect(marks).toBe(2);
 });
 
 test('all or nothing is refused while a follower of 0.5 could ignore it', async () => {

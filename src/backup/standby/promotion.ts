@@ -61,13 +61,16 @@ export async function promote(
     else if (polls % POLLS_PER_REPORT === 0) report(`${waitText(note)}; --restore-point=applied does not wait`);
   }
   if (record.phase === 'following' && record.withdrawn?.time_ms === first.now_ms)
-    throw withdrawal(record.withdrawn.shortfall, record, first.now_ms);
+    throw withdrawal(record.withdrawn.shortfall, record, request.marks, first.now_ms);
   if (record.phase === 'promoting') record = await standby.completePromotion(record);
   if (record.phase !== 'primary') throw changedMeanwhile();
   return record;
 }
 
-function withdrawal(shortfall: string, { point }: StandbyRecord, now_ms: number): FolkmootError {
+function withdrawal(shortfall: string, { point }: StandbyRecord, marks: boolean, now_ms: number): FolkmootError {
+  const ofMark = marks
+    ? ' If the target has failed after it was marked, the old primary refuses writes; "folkmoot standby status" there says how to keep it.'
+    : '';
   const loss =
     point === null
       ? 'all that was written to the other cluster'
@@ -75,7 +78,7 @@ function withdrawal(shortfall: string, { point }: StandbyRecord, now_ms: number)
   return new FolkmootError(
     'BACKUP_TARGET_UNREACHABLE',
     `the cluster stays a standby, since the target may have later restore points: ${shortfall}`,
-    `Run the command again when that is mended; with --all-or-nothing it waits for a minute. To open the cluster now, and lose ${loss}, give --without-target.`,
+    `Run the command again when that is mended; with --all-or-nothing it waits for a minute. To open the cluster now, and lose ${loss}, give --without-target.${ofMark}`,
   );
 }
 

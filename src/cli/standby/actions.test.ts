@@ -62,13 +62,10 @@ test('a demotion is taken back only by force while the target has the mark of a 
   expect(await run(promoteStandby, 'east', { force: true })).toContain('the cluster takes writes');
 
   const silent = { ...SOUND, failure: { text: 'no answer', cure: '' } };
-  for (const [generation, own] of [
-    [0, silent],
-    [2, marked],
-  ] as const) {
-    clusterAt('east', { ...DEMOTED, generation }, { own });
-    expect(await run(promoteStandby, 'east')).toContain('the cluster takes writes');
-  }
+  clusterAt('east', DEMOTED, { own: silent });
+  expect(await run(promoteStandby, 'east')).toMatch(/refused: the target may have the mark.*no answer.*--force/);
+  clusterAt('east', { ...DEMOTED, generation: 2 }, { own: marked });
+  expect(await run(promoteStandby, 'east')).toContain('the cluster takes writes');
 });
 
 test('a dry run is refused where the command would be', async () => {

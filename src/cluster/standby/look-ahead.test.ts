@@ -97,6 +97,16 @@ test('a second standby is promoted only by force, also while the target is silen
   ]);
 });
 
+test('a demoted primary that cannot look for a mark in its target is promoted only by force', () => {
+  const demoted = (...reports: (TargetReport | null)[]) => {
+    const nodes = reports.map((own) => ({ own }));
+    return ofPromotion({ ...facts('east', nodes), record: { ...FIRST_PRIMARY, phase: 'demoted' } });
+  };
+  expect(demoted(REFUSED)).toMatch(/^refuses: .*two clusters might take writes.*access denied/);
+  expect(demoted()).toMatch(/^refuses: .*two clusters might take writes/);
+  expect([demoted(report()), demoted(REFUSED, report()), demoted(null)]).toEqual(['', '', '']);
+});
+
 test.each([
   [report({ owner: owner('west') }), /^$/],
   [REFUSED, /^refuses: .*access denied/],

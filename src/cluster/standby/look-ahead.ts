@@ -78,6 +78,13 @@ function rivals({ clusterId, record, note, survey }: ClusterFacts): Obstacle[] {
 
 /** Of a demoted primary. The target is asked, since the cluster's report of a mark outlasts its deletion. */
 function successors({ record, survey }: ClusterFacts): Obstacle[] {
+  const reports = survey?.nodes.map(({ own }) => own);
+  const failure = reports?.find((own) => own?.failure)?.failure;
+  if (reports?.length === 0 || (failure && !reports?.some((own) => own?.failure === null))) {
+    const problem = 'the target may have the mark of another promotion, so two clusters might take writes';
+    const cure = 'Try again when the target answers, unless you know that no standby was promoted.';
+    return [refusal(`${problem}: ${failure?.text ?? 'no node has looked there in time'}`, cure)];
+  }
   return byNodes(survey, ({ own }) => {
     if (!own?.mark || own.mark.generation <= record.generation) return null;
     return refusal(
