@@ -8,8 +8,8 @@ import { withStoppedFolder } from './stopped-folder.ts';
 
 /** Only a running server can name them. */
 const SUBSCRIPTION_LINES = [
-  'SQL subscriptions will be disabled before any runs, and the log of the first primary will have the statements that enable them.',
-  "This query also gives them: SELECT datname, format('ALTER SUBSCRIPTION %I ENABLE', subname) FROM pg_subscription JOIN pg_database d ON d.oid = subdbid",
+  'SQL subscriptions and jobs of pg_cron will be disabled before any runs, and the log of the first primary will have the statements that enable them.',
+  "This query also gives those for subscriptions: SELECT datname, format('ALTER SUBSCRIPTION %I ENABLE', subname) FROM pg_subscription JOIN pg_database d ON d.oid = subdbid",
 ];
 
 export const cloneCommand: Command = {

@@ -10,11 +10,13 @@ import { CqlServer } from '../../src/transfer/cassandra/server.ts';
 import { CALM, createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, RunningCommand } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
+import { valueIn } from '../support/postgres-groups.ts';
 import { runSql } from '../support/postgres-load.ts';
-import { hasPostgres } from '../support/probes.ts';
+import { hasExtension, hasPostgres } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 import { subscribeToCounter } from '../support/subscription.ts';
 
+const hasCron = hasExtension('pg_cron');
 const PATIENT = { timeout: 240_000 };
 const WAIT = { timeout: DEADLINE_MS, interval: 100 };
 const KEYS = 500;
@@ -190,5 +192,42 @@ test.skipIf(!hasPostgres)(
     ]);
     await runSql(copy, /ALTER SUBSCRIPTION feed ENABLE; -- in the database postgres/.exec(stdout)?.[0] ?? stdout);
     await expect.poll(() => publisher.calls, WAIT).toBeGreaterThan(calls);
+  },
+);
+
+test.skipIf(!hasCron)(
+  `a restored or cloned copy runs no job of pg_cron${needs(hasCron, 'pg_cron')}`,
+  PATIENT,
+  async () => {
+    const [original, cluster] = await newCluster(1, 1, { postgres: 'on' });
+    const settings = {
+      shared_preload_libraries: 'pg_cron',
+      'cron.use_background_workers': 'on',
+      'cron.database_name': 'shop',
+    };
+    const inShop = (node: ClusterNode, sql: string) => valueIn(node, 'shop', sql);
+    await runSql(original, 'CREATE DATABASE shop');
+    for (const setting of Object.entries(settings))
+      expect(await folkmoot('pg', 'set', ...setting, hostOf(original))).toMatchObject({ code: 0 });
+    await cluster.restart(original);
+    await inShop(original, 'CREATE EXTENSION pg_cron; CREATE TABLE ticks (at timestamptz DEFAULT now())');
+    // It runs whenever a server starts as the primary.
+    await inShop(original, "SELECT cron.schedule('@reboot', 'INSERT INTO ticks DEFAULT VALUES')");
+    const target = join(folder, 'scheduled');
+    expect(await folkmoot('backup', target, hostOf(original))).toMatchObject({ code: 0 });
+    await cluster.stop(original);
+    const runsSince = `SELECT count(*) FROM ticks WHERE at > '${new Date().toISOString()}'`;
+    const state = (node: ClusterNode) => inShop(node, `SELECT concat(active, ' ', (${runsSince})) FROM cron.job`);
+
+    expect(await folkmoot('clone', 'staging', `--data=${original.dataFolder}`)).toMatchObject({ code: 0 });
+    await cluster.start(original);
+    expect.soft(await state(original)).toBe('f 0');
+
+    const [copy, copies] = await newCluster(1, 1, { postgres: 'on' });
+    const { stdout } = await folkmoot('restore', target, hostOf(copy));
+    await copies.restart(copy);
+    expect(await state(copy)).toBe('f 0');
+    await inShop(copy, /SELECT cron.*in the database shop/.exec(stdout)?.[0] ?? stdout);
+    expect(await state(copy)).toMatch(/^t /);
   },
 );

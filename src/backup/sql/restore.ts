@@ -6,7 +6,7 @@ import { unavailable } from '../../cluster/backup/messages.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { GroupState, RecoveryPlan } from '../../pg/backup/calls.ts';
 import type { GroupId } from '../../pg/group/group-record.ts';
-import { WHY_DISABLED } from '../../pg/server/subscriptions.ts';
+import { WHY_DISABLED } from '../../pg/server/outside-work.ts';
 import { DEFAULTS_MARK } from '../../postgres-rules/defaults.ts';
 import { megabytes, Progress } from '../progress.ts';
 import type { Seal, SealRef } from '../repository/types.ts';
@@ -65,7 +65,7 @@ export class GroupRestore implements SqlRestore {
     const node = recovererIn(group);
     const pieces = piecesOf(lineage, this.#part);
     const { id, enablingStatements } = await this.#recover(node, planOf(detail, pieces), pieces);
-    this.#reportSubscriptions(enablingStatements);
+    this.#reportDisabled(enablingStatements);
     report('SQL is recovered; the servers of the group take it over');
     group = await this.#serving();
     for (let attempt = 0; !hasAdopted(group, detail); attempt += 1) {
@@ -100,10 +100,10 @@ export class GroupRestore implements SqlRestore {
     report(`restored the ${subject} into "${as}"`);
   }
 
-  #reportSubscriptions(enablingStatements: readonly string[] | undefined): void {
+  #reportDisabled(enablingStatements: readonly string[] | undefined): void {
     const { report } = this.options;
     if (enablingStatements === undefined)
-      report('warning: this node runs release 0.6, which leaves SQL subscriptions enabled');
+      report('warning: this node runs release 0.6, which leaves SQL subscriptions and jobs of pg_cron enabled');
     else if (enablingStatements.length > 0)
       for (const line of [`${WHY_DISABLED}.`, ...enablingStatements]) report(line);
   }

@@ -92,7 +92,7 @@ export interface SqlCalls {
   /** `next`: the first piece that the node lacks. */
   'sql-stage': [RecoveryPlan, { id: string; next: number }];
   'sql-put': [{ id: string; index: number; content: Content }, null];
-  /** `enablingStatements`: for the subscriptions that it has disabled. Release 0.6 disables none, and leaves this out. */
+  /** `enablingStatements`: for the subscriptions and jobs that it has disabled. Release 0.6 disables none, and leaves this out. */
   'sql-recover': [{ id: string }, { isDone: boolean; enablingStatements?: readonly string[] }];
   /** Makes the recovered data the group's, in the epoch after this one. */
   'sql-adopt': [{ id: string; epoch: number }, null];

@@ -23,9 +23,9 @@ import {
 import { Guardian } from '../server/guardian.ts';
 import { segmentFileName } from '../server/log-spool.ts';
 import { untilSome } from '../server/operations.ts';
+import { disableOutsideWork, NO_OUTSIDE_WORK } from '../server/outside-work.ts';
 import type { RecoveryPlace } from '../server/postgres-server.ts';
 import { Postmaster } from '../server/postmaster.ts';
-import { disableSubscriptions, NO_WORKERS } from '../server/subscriptions.ts';
 import { giveTo } from '../server/system-user.ts';
 import { historyFileName } from '../server/timeline-history.ts';
 import { WireClient } from '../server/wire-client.ts';
@@ -40,7 +40,7 @@ const SETTINGS = [
   'recovery_target_action=promote',
   'hot_standby=off',
   'autovacuum=off',
-  NO_WORKERS,
+  ...NO_OUTSIDE_WORK,
   'max_worker_processes=0',
   'wal_keep_size=0',
   'fsync=off',
@@ -109,11 +109,12 @@ export class Recovery {
   }
 
   /** Within `run`. Resolves with the statements that enable them again. */
-  async disableSubscriptions(signal: AbortSignal): Promise<string[]> {
-    const socket = connect({ path: join(this.#folders.socket, SOCKET_NAME), signal });
-    const parameters = { ...ownParameters(this.#place.binaries.majorVersion), database: 'postgres' };
-    const client = await WireClient.open(socket, parameters);
-    return disableSubscriptions((sql) => client.query(sql)).finally(() => client.close());
+  disableOutsideWork(signal: AbortSignal): Promise<string[]> {
+    return disableOutsideWork(async (sql, database = 'postgres') => {
+      const socket = connect({ path: join(this.#folders.socket, SOCKET_NAME), signal });
+      const client = await WireClient.open(socket, { ...ownParameters(this.#place.binaries.majorVersion), database });
+      return client.query(sql).finally(() => client.close());
+    });
   }
 
   /** Leaves the recovered data where `LocalServer.adoptRestored` finds it. */

@@ -13,7 +13,7 @@ export class Stage {
   next = 0;
   /** Nothing more can be done with it. */
   isOver = false;
-  /** For the subscriptions that the recovery has disabled. */
+  /** For the subscriptions and jobs that the recovery has disabled. */
   enablingStatements: readonly string[] = [];
   readonly #place: RecoveryPlace;
   readonly #reserve: DatabaseCopy['reserve'];
@@ -64,7 +64,7 @@ export class Stage {
     const { signal } = this.#stop;
     if (database === undefined) {
       await recovery.run(signal, async () => {
-        this.enablingStatements = await recovery.disableSubscriptions(signal);
+        this.enablingStatements = await recovery.disableOutsideWork(signal);
       });
       await recovery.keep();
     } else {

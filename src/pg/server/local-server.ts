@@ -156,8 +156,8 @@ export interface LocalServer {
   makesProgress(): Promise<boolean>;
   /** Throws NOT_READY before the server takes connections. */
   position(): Promise<Position>;
-  /** Resolves when it takes writes, with the new timeline. `disablesSubscriptions`: before any has run, at the price of a restart. */
-  promote(options?: { readonly disablesSubscriptions: boolean }): Promise<Position>;
+  /** Resolves when it takes writes, with the new timeline. `disablesOutsideWork`: before any has run, at the price of a restart. */
+  promote(options?: { readonly disablesOutsideWork: boolean }): Promise<Position>;
   /** The version of the programs that it runs with. */
   readonly majorVersion: number;
   /** Why it cannot be upgraded to that major version; '' when it can. */

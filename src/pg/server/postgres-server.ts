@@ -23,6 +23,7 @@ import type {
   StopMode,
 } from './local-server.ts';
 import { untilSome } from './operations.ts';
+import { disableOutsideWork, MAY_HAVE_OUTSIDE_WORK, WHY_DISABLED } from './outside-work.ts';
 import { endProcesses } from './processes.ts';
 import { endOfRecord } from './record-end.ts';
 import { primaryPosition, promotionIsComplete, replicasOf, retriesRecord, standbyPosition } from './replay.ts';
@@ -33,7 +34,6 @@ import { LogForwarder, type LogSink } from './server-log/forwarder.ts';
 import { ServerSettings } from './server-settings.ts';
 import { DROP_SLOTS, keepMemberSlots, logicalSlots, WAL_LEVEL } from './slots.ts';
 import { isCutSoon, REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
-import { ANY_ENABLED, disableSubscriptions, WHY_DISABLED } from './subscriptions.ts';
 import type { SystemUser } from './system-user.ts';
 
 /** How often a server that is being shut down is looked at. */
@@ -318,18 +318,18 @@ export class PostgresServer implements LocalServer {
     return state === 'standby' || (state === 'starting' && configuration.conninfo !== '');
   }
 
-  promote({ disablesSubscriptions } = { disablesSubscriptions: false }): Promise<Position> {
+  promote({ disablesOutsideWork } = { disablesOutsideWork: false }): Promise<Position> {
     return this.#life.operations.run(async (signal) => {
       const life = this.#life;
-      if (!disablesSubscriptions || !(await this.#mayHaveSubscriptions())) return this.#promote(signal);
-      life.holdsSubscriptions = true;
+      if (!disablesOutsideWork || !(await this.#mayHaveOutsideWork())) return this.#promote(signal);
+      life.holdsOutsideWork = true;
       try {
         await this.#promote(signal);
-        const statements = await disableSubscriptions((sql) => this.query(sql));
+        const statements = await disableOutsideWork((sql, database) => this.query(sql, database));
         if (statements.length > 0) life.logger.warn({ statements }, WHY_DISABLED);
         await life.shutDown();
       } finally {
-        life.holdsSubscriptions = false;
+        life.holdsOutsideWork = false;
       }
       await this.#startPrimary(signal);
       return this.position();
@@ -337,8 +337,8 @@ export class PostgresServer implements LocalServer {
   }
 
   /** A standby that takes no connections cannot say. */
-  async #mayHaveSubscriptions(): Promise<boolean> {
-    const rows = await this.#life.running?.sessions.look(ANY_ENABLED).catch(() => undefined);
+  async #mayHaveOutsideWork(): Promise<boolean> {
+    const rows = await this.#life.running?.sessions.look(MAY_HAVE_OUTSIDE_WORK).catch(() => undefined);
     return rows?.length !== 0;
   }
 
@@ -461,7 +461,7 @@ export class PostgresServer implements LocalServer {
     const wanted = await configuration.wanted();
     const lowered = this.#life.state === 'standby' ? configuration.order.tryToLower(wanted) : '';
     const lowers = lowered !== '';
-    const restarts = lowers || this.#life.holdsSubscriptions;
+    const restarts = lowers || this.#life.holdsOutsideWork;
     if (!restarts && this.#life.mute === null) return;
     if (lowers) logger.info({ lowered }, 'PostgreSQL restarts with lower settings before its promotion');
     if (restarts) {

@@ -25,6 +25,7 @@ import type { InstalledVersions } from './installed-versions.ts';
 import type { Position, ServerState, StopMode } from './local-server.ts';
 import type { LogStream } from './log-stream.ts';
 import { Operations } from './operations.ts';
+import { NO_OUTSIDE_WORK } from './outside-work.ts';
 import { Postmaster, pidFileOf } from './postmaster.ts';
 import { endProcesses, type ServerMark } from './processes.ts';
 import { Pulse } from './pulse.ts';
@@ -33,7 +34,6 @@ import { LINE_PREFIX } from './server-log/entries.ts';
 import type { LogForwarder } from './server-log/forwarder.ts';
 import { Sessions } from './sessions.ts';
 import { REPLAYED_MS, untilUsable, untilWaiting } from './start-watch.ts';
-import { NO_WORKERS } from './subscriptions.ts';
 import type { SystemUser } from './system-user.ts';
 
 const SHUTDOWN_PATIENCE_MS = 60_000;
@@ -71,8 +71,8 @@ export class ServerLife {
   readonly configuration: Configuration;
   /** Whatever changes the server runs in here, and is interrupted when the server ends. */
   readonly operations = new Operations();
-  /** A server that is launched meanwhile runs no subscription. */
-  holdsSubscriptions = false;
+  /** A server that is launched meanwhile runs no subscription, and no job of pg_cron. */
+  holdsOutsideWork = false;
   readonly #listeners = new Set<() => void>();
   readonly #forwarder: LogForwarder | null;
   #state: ServerState;
@@ -238,7 +238,7 @@ export class ServerLife {
     await this.#guard();
     const list = this.configuration.arguments();
     if (as === 'successor') list.push('-c', 'hot_standby=off');
-    if (this.holdsSubscriptions) list.push('-c', NO_WORKERS);
+    if (this.holdsOutsideWork) list.push(...NO_OUTSIDE_WORK.flatMap((setting) => ['-c', setting]));
     const forwarder = this.#forwarder;
     if (forwarder !== null) list.push('-c', `log_line_prefix=${LINE_PREFIX}`);
     const postmaster = await Postmaster.start(this.#binaries, this.folders, this.user, list, signal, forwarder?.rotate);

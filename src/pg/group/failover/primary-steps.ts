@@ -107,7 +107,7 @@ export class PrimarySteps {
       const isSameData = upgradeDue(record) === 0 && !isRestoreDue(record);
       const resumesAt = isSameData ? dormantAt : null;
       const isCopy = this.#file.state.isClone === true && this.#options.history().isCloned === true;
-      this.#timeline = (await server.promote({ disablesSubscriptions: isCopy })).timeline;
+      this.#timeline = (await server.promote({ disablesOutsideWork: isCopy })).timeline;
       if (upgradeDue(record) !== 0) {
         this.#upgradeProblem = await server.upgrade(upgradeDue(record));
         this.#timeline = (await server.position()).timeline;
