@@ -75,15 +75,13 @@ test.skipIf(!hasPostgres)(
     await expect(east.sql('INSERT INTO rows VALUES (2)')).rejects.toMatchObject({ code: '25006' });
 
     expect(await east.run('standby', 'promote', '--yes')).toMatch(/^1 .*two clusters would take writes/s);
-    await expect
-      .poll(() => east.run('standby', 'follow', west.target, '--dry-run'), POLL)
-      .toMatch(/^0 .*would go on.*subscription is enabled/s);
+    await expect.poll(() => east.sql('SELECT subenabled FROM pg_subscription'), POLL).toEqual([false]);
+    await expect.poll(() => east.run('standby', 'follow', west.target, '--dry-run'), POLL).toMatch(/^0 .*would go on/s);
 
     // The cluster keeps the report of the mark until its backup looks again.
     rmSync((await east.role())?.replacedBy?.file ?? '');
     expect(await east.run('standby', 'promote', '--yes')).toMatch(/^0 /);
     expect(await east.run('standby', 'status')).toBe('0 primary\n');
-    await east.sql('ALTER SUBSCRIPTION feed DISABLE');
 
     await west.run('pg', 'set', 'work_mem', '32MB');
     await west.run('pg', 'reset', 'statement_timeout');

@@ -37,6 +37,17 @@ test('a replaced primary is demoted unless the option is off, and a subscription
   expect(state.record.phase).toBe('demoted');
 });
 
+test('a replaced primary disables its subscriptions, also when its SQL comes up after the demotion', async () => {
+  const { state, answers, look } = replacedCluster();
+  answers['sql-disable-subscriptions'] = () => Promise.reject(unavailable('no primary'));
+  await look(true);
+  expect(state.record.phase).toBe('demoted');
+  const disable = vi.fn(() => ['ALTER SUBSCRIPTION orders ENABLE']);
+  answers['sql-disable-subscriptions'] = disable;
+  await look(true);
+  expect(disable).toHaveBeenCalledOnce();
+});
+
 test.each([
   ['the mark of a drill under release 0.6', { supersededBy: { ...MARK, demotes: undefined } }],
   ['a target that cannot be reached', { state: 'failing' }],

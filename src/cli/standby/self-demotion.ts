@@ -3,6 +3,7 @@
  * says who has begun a demotion, so the next leader finishes this one, and leaves that of a command alone.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { askSql } from '../../backup/sql/ask.ts';
 import { PostgresRole } from '../../backup/sql/role.ts';
 import { StandbyLink } from '../../backup/standby/standby-link.ts';
 import { describeError } from '../../base/errors.ts';
@@ -25,6 +26,8 @@ export class SelfDemotion {
   readonly #timer = setInterval(() => void this.poll(), POLL_MS).unref();
   #isPolling = false;
   #problem = '';
+  /** The `steps` of the demotion whose subscriptions are disabled. */
+  #disabledAt = 0;
 
   constructor(node: ParentNode, isWanted: boolean, logger: Logger) {
     this.#node = node;
@@ -58,9 +61,20 @@ export class SelfDemotion {
     // The record comes before the mark. A promotion in between forgets the mark, and a later one outdates the record's `steps`.
     let record = (await standbyRecordAt(this.#cluster)) ?? FIRST_PRIMARY;
     if (record.phase === 'primary' && this.#isWanted) record = await this.#beginIfReplaced(record, signal);
-    if (record.phase !== 'demoting' || !record.isSelfDemoted) return;
+    if (!record.isSelfDemoted) return;
+    if (record.phase === 'demoted') return this.#disableSubscriptions(record);
+    if (record.phase !== 'demoting') return;
     const patience = sleep(SQL_PATIENCE_MS, undefined, { signal, ref: false }).catch(() => undefined);
     await this.#link(signal).completeDemotion(record, patience);
+  }
+
+  /** They would take rows that the new primary then never gets, and no client can change a read-only cluster. SQL may come up late. */
+  async #disableSubscriptions({ steps }: StandbyRecord): Promise<void> {
+    if (this.#disabledAt === steps) return;
+    const { result: statements } = await askSql(this.#cluster, 'sql-disable-subscriptions', {});
+    this.#disabledAt = steps;
+    if (statements.length > 0)
+      this.#log.warn({ statements }, 'SQL subscriptions are disabled, since the new primary runs them');
   }
 
   /** Unlike a command, it is not refused for an SQL subscription: nobody is there to disable that. */

@@ -36,6 +36,8 @@ export interface FeedCalls {
   'sql-quiesced': [object, string];
   /** The names of those that are enabled, in the groups that serve. */
   'sql-subscriptions': [object, string[]];
+  /** Only in a cluster that has demoted itself, and only asked of the caller's own node. Gives the statements that enable them. */
+  'sql-disable-subscriptions': [object, string[]];
   /** Whether a fed group has no server left that can replay its log. */
   'sql-lost': [object, boolean];
 }

@@ -9,6 +9,7 @@ import type { PostgresGroups } from '../databases/postgres-groups.ts';
 import { askServer } from '../group/ask-server.ts';
 import { FIRST_GROUP, type GroupId, membersOf } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
+import { DISABLE_SUBSCRIPTIONS } from '../server/outside-work.ts';
 import type { PostgresServer } from '../server/postgres-server.ts';
 import type { FeedCalls, FeedPlan } from './feed-calls.ts';
 import { hasReplayed, isLost, isReadable } from './feed-rules.ts';
@@ -50,14 +51,11 @@ export class FeedService {
       const data = await this.#storeOf(group).readForPeer(point, BigInt(from));
       return data === null ? { result: false } : { result: true, data };
     },
-    'sql-subscriptions': async () => {
-      const formed = this.#groups.all.filter(({ record }) => record !== null);
-      if (formed.some((group) => group.view().primary === 0))
-        throw unavailable('SQL has no primary that could be asked for its subscriptions');
-      const rows = await Promise.all(
-        formed.map((group) => askServer(group, group.view().primary, this.#node.clock)(SUBSCRIPTIONS)),
-      );
-      return { result: rows.flat().map(([name]) => name ?? '') };
+    'sql-subscriptions': async () => ({ result: await this.#askPrimaries(SUBSCRIPTIONS) }),
+    'sql-disable-subscriptions': async () => {
+      const { standby } = this.#groups;
+      if (standby?.phase !== 'demoted' || !standby.isSelfDemoted) throw unavailable(NOT_HEARD);
+      return { result: await this.#askPrimaries(`SET TRANSACTION READ WRITE; ${DISABLE_SUBSCRIPTIONS}`) };
     },
     'sql-lost': async () => ({ result: this.#groups.all.some(hasLostData) }),
     'sql-applied': ({ step }) => waitFor(() => this.#whyNotApplied(step)),
@@ -69,6 +67,17 @@ export class FeedService {
     this.#node = node;
     this.#groups = groups;
     this.#serverOf = serverOf;
+  }
+
+  /** Resolves with the first column of all rows. */
+  async #askPrimaries(sql: string): Promise<string[]> {
+    const formed = this.#groups.all.filter(({ record }) => record !== null);
+    if (formed.some((group) => group.view().primary === 0))
+      throw unavailable('SQL has no primary that could be asked for its subscriptions');
+    const rows = await Promise.all(
+      formed.map((group) => askServer(group, group.view().primary, this.#node.clock)(sql)),
+    );
+    return rows.flat().map(([value]) => value ?? '');
   }
 
   async #plan(step: number, count: number): Promise<FeedPlan> {

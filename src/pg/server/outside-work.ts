@@ -17,8 +17,7 @@ const WRITE_ALONE = 'SET TRANSACTION READ WRITE; SET LOCAL synchronous_commit = 
 const printable = (name: string): string => `regexp_replace(${name}, '[[:cntrl:]]', ' ', 'g')`;
 
 /** ALTER SUBSCRIPTION would need a connection to each database, and would fire users' event triggers. */
-const DISABLE_SUBSCRIPTIONS = `${WRITE_ALONE};
-  UPDATE pg_subscription SET subenabled = false FROM pg_database d WHERE subenabled AND d.oid = subdbid
+export const DISABLE_SUBSCRIPTIONS = `UPDATE pg_subscription SET subenabled = false FROM pg_database d WHERE subenabled AND d.oid = subdbid
     RETURNING format('ALTER SUBSCRIPTION %I ENABLE; -- in the database %s', subname, ${printable('datname')})`;
 
 /** A recovery runs without `cron.database_name`, which says where the jobs are. */
@@ -34,7 +33,7 @@ export const WHY_DISABLED =
 
 /** Resolves with the statements that enable them again. */
 export async function disableOutsideWork(query: Query): Promise<string[]> {
-  const rows = [...(await query(DISABLE_SUBSCRIPTIONS))];
+  const rows = [...(await query(`${WRITE_ALONE}; ${DISABLE_SUBSCRIPTIONS}`))];
   for (const [name] of await query(OPEN_DATABASES)) {
     const database = name ?? '';
     // No job runs from a database that takes no session, as when it preloads a library that is not there.
