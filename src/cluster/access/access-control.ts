@@ -269,9 +269,9 @@ export class AccessControl {
     this.#warn(name, origin.address, door, 'a log-in was refused', objectionTo(this.roles.get(name), origin));
   }
 
-  /** Logs a connection that was closed before it reached its door. */
+  /** Logs a connection that was closed before it reached its door. One without an address had ended by itself, and may be anybody's. */
   noteRefusedConnection(from: string, door: AuditDoor | undefined, reason: string): void {
-    if (!this.throttle.takeLogLine(from)) return;
+    if (from === '' || !this.throttle.takeLogLine(from)) return;
     this.#options.logger.warn({ door, from, reason }, 'a connection was refused');
     this.audit?.record({ event: 'connection-refused', door, from, reason });
   }

@@ -2,7 +2,7 @@
 import type { AccessControl } from './access-control.ts';
 import type { AccessExchange } from './access-records.ts';
 import { DEFAULT_REDIS_USER } from './first-users.ts';
-import { withPasswords } from './password-hashes.ts';
+import { hashesOf, withPasswords } from './password-hashes.ts';
 import { newRole, type Role } from './role.ts';
 import type { ScramVerifier } from './scram.ts';
 import { hasWellKnownPassword } from './well-known-logins.ts';
@@ -10,7 +10,12 @@ import { hasWellKnownPassword } from './well-known-logins.ts';
 /** False once somebody has a real password: a node that is given `--superuser` at every start must not set it again. */
 export function lacksSuperuser({ openness, roles }: Pick<AccessControl, 'openness' | 'roles'>): boolean {
   if (openness !== 'trial') return openness === 'open';
-  return !roles.values().some((role) => role.superuser && role.login && !hasWellKnownPassword(role));
+  return !roles.values().some((role) => role.superuser && role.login && hasRealLogin(role));
+}
+
+function hasRealLogin(role: Role): boolean {
+  const hasProof = role.passwords.length + hashesOf(role).length > 0 || role.certificate !== undefined;
+  return hasProof && !hasWellKnownPassword(role);
 }
 
 /** Needs cluster version 7 where the cluster has no logins. The users come first, so that a crash in between locks nobody out. */

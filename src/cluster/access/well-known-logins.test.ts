@@ -1,4 +1,4 @@
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { MemoryCatalog } from '../catalog/memory-catalog.test-support.ts';
 import { ManualClock } from '../transport/world.test-support.ts';
@@ -6,7 +6,7 @@ import { AccessControl } from './access-control.ts';
 import { ACCESS_SECTION, putInitialAccess } from './access-records.ts';
 import { LOCAL_SUPERUSERS, localAccess } from './first-users.ts';
 import { addFirstSuperuser, lacksSuperuser } from './later-logins.ts';
-import type { Role } from './role.ts';
+import { newRole, type Role } from './role.ts';
 import { makeVerifier, verifierText } from './scram.ts';
 import { changeUser } from './users.ts';
 
@@ -22,7 +22,7 @@ beforeEach(async () => {
   access = new AccessControl({ catalog, clock: new ManualClock(), logger: silentLogger });
 });
 
-test.each(['postgres', 'ｐostgres', 'post\u00adgres'])(
+test.each(['postgres', 'ｐostgres', 'post\u00adgres', 'postgres\0', 'ｐostgres\0\0'])(
   'the password %j counts only on this machine',
   async (password) => {
     expect(await access.authenticate('postgres', password, HERE)).toMatchObject({ name: 'postgres' });
@@ -56,4 +56,16 @@ test('the first real superuser is added once', async () => {
   await addFirstSuperuser(access, 'postgres', await makeVerifier('second'));
   expect(await access.authenticate('postgres', 'first', ELSEWHERE)).toMatchObject({ name: 'postgres' });
   expect(await access.authenticate('postgres', 'postgres', HERE)).toBe('wrong');
+});
+
+test('a superuser who has nothing to log in with is not the first real one', async () => {
+  await access.change(() => [{ name: 'dba', before: null, after: newRole('dba', { superuser: true, login: true }) }]);
+  expect(lacksSuperuser(access)).toBe(true);
+});
+
+test('a client that has lost its address with its connection raises no alarm', () => {
+  const record = vi.fn();
+  access.audit = { record };
+  for (const address of ['', ELSEWHERE.address]) access.refuseShutOut({ address, isRemote: true });
+  expect(record.mock.calls).toMatchObject([[{ from: ELSEWHERE.address }]]);
 });

@@ -35,7 +35,9 @@ export function opennessOf(authentication: boolean, roles: ReadonlyMap<string, R
 
 /** For a door that is sent the password. Every spelling counts that `isPasswordOf` takes for it. */
 export function isWellKnownPassword(name: string, password: string): boolean {
-  return isLocalSuperuser(name) && (saslprep(password) === name || password.normalize('NFKC') === name);
+  // HMAC pads its key with zero bytes, so those at the end of a password make no difference to a verifier.
+  const isSame = (spelling: string): boolean => spelling.startsWith(name) && /^\0*$/.test(spelling.slice(name.length));
+  return isLocalSuperuser(name) && (isSame(saslprep(password)) || isSame(password.normalize('NFKC')));
 }
 
 /** For a door that never sees the password. */
