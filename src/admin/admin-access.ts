@@ -25,7 +25,7 @@ import type { AdminToken } from './admin-token.ts';
 import { isBrowser, isOwnName, refuseOtherOrigins } from './browsers.ts';
 import type { Caller } from './route.ts';
 import { accessTo, type RouteAccess } from './routes.ts';
-import { isOwnAccount } from './socket-owner.ts';
+import { accountOfPeer } from './socket-owner.ts';
 
 /** Who on this machine needs neither password nor token; the option `admin-trust` says what each means. */
 export type AdminTrust = 'loopback' | 'owner' | 'none';
@@ -146,7 +146,7 @@ async function isTrusted(socket: Socket, access: RouteAccess, trust: AdminTrust)
     if (access === 'user') return true;
     if (access === 'superuser' && isLoopback(plainAddress(socket.localAddress))) return true;
   }
-  const isOwn = ownSockets.get(socket) ?? (await isOwnAccount(socket));
+  const isOwn = ownSockets.get(socket) ?? (await accountOfPeer(socket)) === 'own';
   ownSockets.set(socket, isOwn);
   return isOwn;
 }

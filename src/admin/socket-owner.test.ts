@@ -43,7 +43,7 @@ test('who has sent a request and closed the connection does not pass for root', 
   const client = connect((server.address() as AddressInfo).port, '127.0.0.1', () => client.destroy());
   const [socket] = (await once(server, 'connection')) as [Socket];
   await once(socket.resume(), 'end');
-  expect(await ownerOfPeer(socket)).toBeNull();
+  expect(await ownerOfPeer(socket)).toBe(existsSync('/proc/net/tcp') ? 'ended' : null);
   socket.destroy();
   server.close();
 });

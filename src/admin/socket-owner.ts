@@ -11,33 +11,49 @@ const WORD_BYTES = 4;
 /** Columns of a line: number, local address, remote address, state, queues, timer, retransmissions, user, timeout, inode. */
 const LOCAL = 1;
 const REMOTE = 2;
+const STATE = 3;
 const USER = 7;
 const INODE = 9;
+const ESTABLISHED = '01';
 /** Before an address of IPv4 where the socket takes both. */
 const MAPPED = '0000000000000000FFFF0000';
 
-/** Whether the other end belongs to root or to this process's account. Both can read the node's data folder anyway. */
-export async function isOwnAccount(socket: Ends): Promise<boolean> {
+/**
+ * `own`: root or this process's account, which can both read the node's data folder anyway. `ended`: the connection is over, so its other
+ * end has no owner any more. `other`: any other account, or one that cannot be told.
+ */
+export type PeerAccount = 'own' | 'other' | 'ended';
+
+export async function accountOfPeer(socket: Ends): Promise<PeerAccount> {
+  // A socket forgets its addresses when it closes, which it may do meanwhile.
+  const { remoteAddress = '', remotePort = 0, localAddress = '', localPort = 0 } = socket;
+  const ends = { remoteAddress, remotePort, localAddress, localPort };
   // The list is read in pieces, and skips a line when other sockets close in between.
-  const account = (await ownerOfPeer(socket)) ?? (await ownerOfPeer(socket));
-  return account === 0 || account === process.getuid?.();
+  let owner = await ownerOfPeer(ends);
+  if (typeof owner !== 'number') owner = await ownerOfPeer(ends);
+  if (owner === 'ended') return owner;
+  return owner === 0 || owner === process.getuid?.() ? 'own' : 'other';
 }
 
-/** The user's number; null when it is not to be found. */
-export async function ownerOfPeer(socket: Ends): Promise<number | null> {
+/** The user's number; null when the connection may be open, but its other end is not to be found. */
+export async function ownerOfPeer(socket: Ends): Promise<number | 'ended' | null> {
   const { remoteAddress = '', remotePort = 0, localAddress = '', localPort = 0 } = socket;
-  // Seen from there.
-  const [local, remote] = [socketName(remoteAddress, remotePort), socketName(localAddress, localPort)];
+  const [there, here] = [socketName(remoteAddress, remotePort), socketName(localAddress, localPort)];
+  let hasList = false;
+  let isOpenHere = false;
   for (const file of ['/proc/net/tcp', '/proc/net/tcp6']) {
-    for (const line of (await readFile(file, 'latin1').catch(() => '')).split('\n')) {
-      if (!line.includes(local)) continue;
+    const list = await readFile(file, 'latin1').catch(() => '');
+    // Its heading has no colon.
+    hasList ||= list.includes(':');
+    for (const line of list.split('\n')) {
+      if (!line.includes(there)) continue;
       const columns = line.replaceAll(` ${MAPPED}`, ' ').trim().split(/\s+/);
       // A socket that its process has closed has no inode, and is listed as root's.
-      if (columns[LOCAL] === local && columns[REMOTE] === remote && columns[INODE] !== '0')
-        return Number(columns[USER]);
+      if (columns[LOCAL] === there && columns[REMOTE] === here && columns[INODE] !== '0') return Number(columns[USER]);
+      if (columns[LOCAL] === here && columns[REMOTE] === there) isOpenHere = columns[STATE] === ESTABLISHED;
     }
   }
-  return null;
+  return hasList && !isOpenHere ? 'ended' : null;
 }
 
 /** As the files name it: words of 32 bits in the order of this machine, in hexadecimal digits. */

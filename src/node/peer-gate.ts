@@ -1,7 +1,7 @@
 /** Which peers a node talks to although they have shown neither a certificate nor the cluster's secret. */
-import { isOwnAccount } from '../admin/socket-owner.ts';
+import { networkInterfaces } from 'node:os';
+import { accountOfPeer } from '../admin/socket-owner.ts';
 import { isWithinMachine } from '../base/client-origin.ts';
-import type { Ends } from '../base/network.ts';
 import { plainAddress } from '../base/networks.ts';
 import type { Posture } from '../cluster/access/posture.ts';
 import type { PeerGate } from '../cluster/transport/proving-network.ts';
@@ -10,6 +10,7 @@ import { addressesOf } from './shared-lookup.ts';
 const SHARE_SECRET = 'give all nodes the same FOLKMOOT_PEER_SECRET, or certificates';
 const OTHER_ACCOUNT = `without the cluster's secret, a node on this machine has to run as root or under the same account: ${SHARE_SECRET}`;
 const OTHER_MACHINE = `without the cluster's secret, only the machines of members and of --join are admitted: ${SHARE_SECRET}`;
+const ENDED = 'the connection has ended';
 const OR_OPEN = ', or start the nodes of a cluster without logins with --auth=off';
 
 export interface PeerGateOptions {
@@ -37,22 +38,37 @@ export function demandOn(
 }
 
 export function peerGate(options: PeerGateOptions): PeerGate {
-  const refuse = ({ remoteAddress }: Ends, reason: string): string => {
-    options.refused(plainAddress(remoteAddress), reason);
-    return reason;
-  };
   return (ends, side) => {
+    const from = plainAddress(ends.remoteAddress);
+    // A connection that was reset has no address.
+    if (from === '') return Promise.resolve(ENDED);
+    const refuse = (reason: string): string => {
+      options.refused(from, reason);
+      return reason;
+    };
     const posture = options.posture();
-    const demand = demandOn(posture, isWithinMachine(ends), options);
+    const demand = demandOn(posture, isWithinMachine(ends) || isOwnAddress(from), options);
     // This node dials only the addresses of members.
     if (demand === 'nothing' || (demand === 'member address' && side === 'dialled')) return undefined;
-    if (demand === 'own account')
-      return isOwnAccount(ends).then((isOwn) => (isOwn ? null : refuse(ends, OTHER_ACCOUNT)));
+    if (demand === 'own account') {
+      return accountOfPeer(ends).then((account) => {
+        if (account === 'other') return refuse(OTHER_ACCOUNT);
+        return account === 'own' ? null : ENDED;
+      });
+    }
     const reason = posture === 'closed' ? OTHER_MACHINE : OTHER_MACHINE + OR_OPEN;
-    return isAmong(plainAddress(ends.remoteAddress), options.memberHosts()).then((isMember) =>
-      isMember ? null : refuse(ends, reason),
-    );
+    return isAmong(from, options.memberHosts()).then((isMember) => (isMember ? null : refuse(reason)));
   };
+}
+
+/** Any account can connect from one address of this machine to another, and so come from that of a member. */
+function isOwnAddress(address: string): boolean {
+  try {
+    return Object.values(networkInterfaces()).some((all) => all?.some((each) => each.address === address));
+  } catch {
+    // A sandbox without netlink sockets forbids the question.
+    return false;
+  }
 }
 
 /** Resolves at the first match: the name of a member that is down can take seconds to fail. */

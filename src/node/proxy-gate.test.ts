@@ -1,5 +1,6 @@
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { type AddressInfo, connect, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectSecurely } from 'node:tls';
@@ -60,3 +61,20 @@ test.each(cases)(
     server.close();
   },
 );
+
+test('a health check that sends its header and resets the connection raises no alarm', async () => {
+  const alarms: string[] = [];
+  const networks = [parseNetwork('127.0.0.1')];
+  const gate = proxyGate({ networks, refused: (_from, _door, reason) => alarms.push(reason) }, 'redis');
+  const server = createServer({ pauseOnConnect: true }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1');
+  const [socket] = (await once(server, 'connection')) as [Socket];
+  await new Promise((resolve) => client.write(HEADER, resolve));
+  await once(client.resetAndDestroy(), 'close');
+  const closed = new Promise((resolve) => socket.on('close', resolve));
+  gate?.(socket, () => alarms.push('passed'));
+  await closed;
+  server.close();
+  expect(alarms).toEqual([]);
+});

@@ -42,6 +42,11 @@ export function proxyGate({ networks, refused }: ProxyOptions, door: AuditDoor):
   const lobby = new Lobby<Socket>();
   return (socket, pass) => {
     const from = plainAddress(socket.remoteAddress);
+    // A connection that was reset has no address. HAProxy ends its health checks so.
+    if (from === '') {
+      socket.destroy();
+      return;
+    }
     let header: Header = isInNetworks(from, networks) ? 'required' : 'forbidden';
     // Root on the node keeps its way in, also beside a balancer on the same machine.
     if (header === 'required' && door === 'admin' && isWithinMachine(socket)) header = 'allowed';

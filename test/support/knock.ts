@@ -12,11 +12,15 @@ export interface Knock {
   readonly host: string;
   /** Left out: the program stays root. */
   readonly uid?: number;
+  /** The address from which it comes to the peer port. */
+  readonly from?: string;
+  /** Left out: it tries all ways. */
+  readonly only?: string;
   /** Left out: it gives no password, and is `postgres` where a protocol needs a name. */
   readonly login?: { readonly user: string; readonly password: string };
 }
 
-const { host, uid, login }: Knock = JSON.parse(process.argv[2] ?? '');
+const { host, uid, from, only, login }: Knock = JSON.parse(process.argv[2] ?? '');
 if (uid !== undefined) process.setuid?.(uid);
 const target = { host, ports: portsBy(({ option }) => OPTIONS[option].default) };
 const attempt = login ?? { user: 'postgres' };
@@ -34,7 +38,7 @@ async function admin(line: string): Promise<true | string> {
 
 /** As a node that wants to join, and knows no secret. */
 async function peer(): Promise<true | string> {
-  const socket = await plainSocket(target, 'peer', {});
+  const socket = await plainSocket(target, 'peer', from === undefined ? {} : { from });
   const guest = { kind: HelloKind.guest, clusterId: NO_CLUSTER, from: 0, epoch: 0, process: 0, to: 0 };
   socket.write(encodeHello({ ...guest, versionMin: 6, versionMax: 7, extra: Buffer.alloc(0) }));
   const reader = HandshakeReader.forAnswer();
@@ -43,14 +47,16 @@ async function peer(): Promise<true | string> {
   return answer?.verdict === 0 || String(answer?.reason);
 }
 
-const ways = {
-  redis: await door(REDIS),
-  cql: await door(CQL),
-  sql: await door(SQL),
-  status: await admin('GET /api/status'),
-  changes: await admin('POST /api/upgrade/finish'),
-  users: await admin('GET /api/users'),
-  peer: await peer(),
+const WAYS = {
+  redis: () => door(REDIS),
+  cql: () => door(CQL),
+  sql: () => door(SQL),
+  status: () => admin('GET /api/status'),
+  changes: () => admin('POST /api/upgrade/finish'),
+  users: () => admin('GET /api/users'),
+  peer,
 };
-process.stdout.write(JSON.stringify(ways));
+const found: Record<string, true | string> = {};
+for (const [way, tryIt] of Object.entries(WAYS)) if (way === (only ?? way)) found[way] = await tryIt();
+process.stdout.write(JSON.stringify(found));
 closeSockets();
