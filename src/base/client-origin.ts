@@ -33,10 +33,21 @@ export interface Endpoint {
 
 const certificates = new WeakMap<object, ClientCertificate>();
 const proxied = new WeakSet<object>();
+const admitted = new WeakSet<object>();
 
 export function originOf(socket: Socket, door: AuditDoor): Origin {
   const address = socket.remoteAddress ?? '';
-  return { address, certificate: certificates.get(socket), door, isRemote: !isWithinMachine(socket) };
+  return {
+    address,
+    certificate: certificates.get(socket),
+    door,
+    isRemote: !isWithinMachine(socket) && !admitted.has(socket),
+  };
+}
+
+/** For a socket within the process, whose client the admin port has let in without a login. The doors serve it as one on this machine. */
+export function noteAdmitted(socket: object): void {
+  admitted.add(socket);
 }
 
 /** Over loopback, or from an address of this machine to itself. */

@@ -22,7 +22,8 @@ export async function honourAccessOptions(cluster: Cluster, options: NodeOptions
       'Name its first user with --superuser=NAME, which turns logins on.',
     );
   }
-  const verifier = checkedVerifier(request.auth, superuser);
+  // Where logins are on already, `--auth=off` only lets other machines use the well-known ones.
+  const verifier = checkedVerifier(access.isRequired ? 'on' : request.auth, superuser);
   if (isReadOnly(catalog)) return 'a standby takes its users from its primary';
   const obstacle = access.isRequired ? null : versionObstacle(cluster.view(), ClusterVersion.v0_7, '--superuser');
   if (obstacle !== null) return obstacle;

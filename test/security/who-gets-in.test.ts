@@ -89,6 +89,12 @@ const TABLE: readonly Row[] = [
   },
   {
     formed: 'by up',
+    started: 'with --auth=off and --superuser',
+    flags: [...ON_ADDRESS, '--auth=off', ...SUPERUSER],
+    open: { wellKnownPassword: ALL, superuser: ALL },
+  },
+  {
+    formed: 'by up',
     started: 'with --superuser',
     flags: [...ON_ADDRESS, ...SUPERUSER],
     open: { otherMachine: '', wellKnownPassword: '', superuser: LOGGED_IN },
@@ -198,6 +204,15 @@ describe.skipIf(!hasNamespaces || !hasPostgres)(`who gets in${needsNamespaces}${
     await expect(node.ready(DEADLINE_MS)).rejects.toThrow('--superuser=NAME');
   });
 
+  test("the console of a cluster without logins serves the node's machine at its real address", async () => {
+    await start(server, [`--listen=${ADDRESS}`, `--join=${ADDRESS}`]).printed(/waiting for `folkmoot init`/);
+    await run(server, ['init', `--host=${ADDRESS}`, '--auth=off']).ended;
+    const ask = `const reply = await fetch('http://${ADDRESS}:7070/api/console/query/redis', { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"words":["ECHO","served"]}' }); console.log(await reply.text())`;
+    await expect
+      .poll(async () => (await server.run(process.execPath, '--eval', ask)).stdout, { timeout: DEADLINE_MS })
+      .toContain('served');
+  });
+
   test('--superuser turns logins on once, also on a machine with several processes', async () => {
     const withPassword = (password: string) => [...ON_ADDRESS, '--processes=2', SUPERUSER[0] as string, password];
     const open = start(server, ['--processes=2']);
@@ -241,6 +256,15 @@ describe.skipIf(!hasNamespaces || !hasPostgres)(`who gets in${needsNamespaces}${
       await Promise.all([joining, node].map(stop));
       await start(server, [], SECRET).ready(DEADLINE_MS);
       await asOtherAccount(['--join=127.0.0.1'], SECRET).ready(DEADLINE_MS);
+    });
+
+    test("does not pass for a member by coming from the machine's real address", async () => {
+      await start(server, [...ON_ADDRESS, `--join=${ADDRESS},${ADDRESS}:7171`]).printed(/waiting for `folkmoot init`/);
+      const asked = { host: '127.0.0.1', from: ADDRESS, only: 'peer' };
+      expect(await knock(server, { ...asked, uid: OTHER_UID })).toEqual({
+        peer: expect.stringContaining('same account'),
+      });
+      expect(await knock(server, asked)).toEqual({ peer: true });
     });
 
     test('does not take a waiting node into its own cluster', async () => {

@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { originOf } from '../../base/client-origin.ts';
+import { noteAdmitted, originOf } from '../../base/client-origin.ts';
 import type { Login } from '../../cluster/access/login-rules.ts';
 import type { DoorName, Role } from '../../cluster/access/role.ts';
 
@@ -65,6 +65,7 @@ export function localSockets(
   client.other = server;
   server.other = client;
   users.set(server, user);
+  if (user === '') noteAdmitted(server);
   return { client: client as unknown as Socket, server: server as unknown as Socket };
 }
 
