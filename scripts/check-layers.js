@@ -7,6 +7,7 @@ const layers = [
   ['testing', 'transfer'],
   ['backup'],
   ['node'],
+  ['migrations'],
   ['console-api'],
   ['clients'],
   ['doors', 'admin', 'pg'],
@@ -63,7 +64,7 @@ const rooms = {
     ],
   },
   'src/tablet': { levels: [['snapshots'], ['replicas'], ['flush'], ['log'], ['room'], ['peers']] },
-  'src/storage': { levels: [['conversion'], ['lsm', 'thread'], ['overlay'], ['wal']] },
+  'src/storage': { levels: [['lsm', 'thread'], ['overlay'], ['wal']] },
   'src/pg/group': { levels: [['members'], ['failover'], ['standbys'], ['slots']] },
   sim: {
     above: '(?!swarm|focus)[^/]+\\.ts',

@@ -6,7 +6,7 @@ import { open } from 'lmdb';
 import { expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../base/log.ts';
 import { NOBODY_YET, readIdentity, saveIdentity } from '../cluster/membership/identity.ts';
-import { LMDB_LAYOUT, lmdbBytesOf, packed } from '../storage/conversion/write-lmdb.ts';
+import { LMDB_LAYOUT, lmdbBytesOf, packed } from '../migrations/lmdb/write-lmdb.ts';
 import { KEY_BYTES_MAX, storeChange } from '../storage/ordered-store.ts';
 import { downgradeFolder } from './downgrade-folder.ts';
 import { openStore } from './open-store.ts';

@@ -1,6 +1,6 @@
 /**
  * Gives a stopped node's folder back to the releases that keep LMDB. Each step leaves a state that a start of this release converts
- * again (storage/conversion/convert.ts), and older releases refuse the folder until the last one:
+ * again (migrations/lmdb/convert.ts), and older releases refuse the folder until the last one:
  *
  *  1. The LMDB file gets its name. The sorted files still count.
  *  2. An empty manifest replaces theirs. Now the LMDB file counts.
@@ -12,9 +12,9 @@ import { FolkmootError } from '../base/errors.ts';
 import { silentLogger } from '../base/log.ts';
 import { FIRST_VERSION, releaseOf, SORTED_FILES_VERSION } from '../cluster/cluster-version.ts';
 import { readIdentity, saveIdentity } from '../cluster/membership/identity.ts';
-import { hasLmdbFile, needsConversion, type StoreFiles } from '../storage/conversion/convert.ts';
-import { hasKeys, readProgress } from '../storage/conversion/progress.ts';
-import { lmdbBytesOf, loadLmdb, writeLmdb } from '../storage/conversion/write-lmdb.ts';
+import { hasLmdbFile, needsConversion, type StoreFiles } from '../migrations/lmdb/convert.ts';
+import { hasKeys, readProgress } from '../migrations/lmdb/progress.ts';
+import { lmdbBytesOf, loadLmdb, writeLmdb } from '../migrations/lmdb/write-lmdb.ts';
 import { DamagedError } from '../storage/errors.ts';
 import { removeLsmStore } from '../storage/lsm/store-state.ts';
 import { lookAtStore, openStore, SPARE_FOLDER, STORE_FOLDER } from './open-store.ts';

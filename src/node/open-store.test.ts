@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { silentLogger } from '../base/log.ts';
-import { writeLmdbFolder } from '../storage/conversion/lmdb.test-support.ts';
+import { writeLmdbFolder } from '../migrations/lmdb/lmdb.test-support.ts';
 import { storeChange } from '../storage/ordered-store.ts';
 import { openStore, sparesIn } from './open-store.ts';
 import { RealDisk } from './real-disk.ts';

@@ -11,7 +11,7 @@ import { errnoOf, FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
-import { type ConversionOptions, convert, needsConversion, type StoreFiles } from '../storage/conversion/convert.ts';
+import { type ConversionOptions, convert, needsConversion, type StoreFiles } from '../migrations/lmdb/convert.ts';
 import { DamagedError, isStateFault, StoreOpenError } from '../storage/errors.ts';
 import { isFileFault } from '../storage/failed-reads.ts';
 import type { LsmStore } from '../storage/lsm/lsm-store.ts';

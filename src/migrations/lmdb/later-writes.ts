@@ -5,9 +5,9 @@
  *   fffffffc | key               nothing                             the key is deleted
  *   fffffffd | number of write   JSON: a list of { lo, hi }          the keys of these ranges are deleted
  */
-import { DamagedError, StoreDamagedError } from '../errors.ts';
-import { type ByteKey, KEY_BYTES_MAX, type KeyRange, type OrderedStore } from '../ordered-store.ts';
-import { RangeSet } from '../overlay/range-set.ts';
+import { DamagedError, StoreDamagedError } from '../../storage/errors.ts';
+import { type ByteKey, KEY_BYTES_MAX, type KeyRange, type OrderedStore } from '../../storage/ordered-store.ts';
+import { RangeSet } from '../../storage/overlay/range-set.ts';
 
 const KEY_MARKS = '\xff\xff\xff\xfc';
 const RANGE_MARKS = '\xff\xff\xff\xfd';

@@ -1,7 +1,7 @@
 /** Writes a store as the LMDB file that releases up to 0.4 read. Only `folkmoot downgrade` loads this, and with it the library. */
 import type { RootDatabaseOptions } from 'lmdb';
 import { FolkmootError } from '../../base/errors.ts';
-import type { ByteKey, OrderedStore } from '../ordered-store.ts';
+import type { ByteKey, OrderedStore } from '../../storage/ordered-store.ts';
 import type { StoreFiles } from './convert.ts';
 import { COPY_NAME, CRC_BYTES, checksumOf, LMDB_NAME, LmdbFile } from './lmdb-file.ts';
 import { BIG_REFERENCE_BYTES, HEADER_BYTES, NODE_BYTES } from './lmdb-page.ts';

@@ -10,7 +10,7 @@
  */
 import { crc32 } from 'node:zlib';
 import type { ReadOnlyFile } from '../../base/disk.ts';
-import type { ByteKey } from '../ordered-store.ts';
+import type { ByteKey } from '../../storage/ordered-store.ts';
 import { damaged, HEADER_BYTES, kindOf, type LargeValue, number, Page, PageKind } from './lmdb-page.ts';
 
 export const LMDB_NAME = 'data.mdb';

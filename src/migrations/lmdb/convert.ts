@@ -16,12 +16,12 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Disk } from '../../base/disk.ts';
-import { DamagedError, StoreDamagedError, StoreWriteError } from '../errors.ts';
-import { isFileFault, isShortage, READ_PATIENCE_MS } from '../failed-reads.ts';
-import { setOf } from '../lsm/key-ranges.ts';
-import { RECORDS_FIRST } from '../lsm/layout.ts';
-import type { LsmStore } from '../lsm/lsm-store.ts';
-import { ReadBackError } from '../lsm/read-back.ts';
+import { DamagedError, StoreDamagedError, StoreWriteError } from '../../storage/errors.ts';
+import { isFileFault, isShortage, READ_PATIENCE_MS } from '../../storage/failed-reads.ts';
+import { setOf } from '../../storage/lsm/key-ranges.ts';
+import { RECORDS_FIRST } from '../../storage/lsm/layout.ts';
+import type { LsmStore } from '../../storage/lsm/lsm-store.ts';
+import { ReadBackError } from '../../storage/lsm/read-back.ts';
 import {
   type ByteKey,
   type KeyRange,
@@ -29,7 +29,7 @@ import {
   rangeOfKey,
   type StoreChange,
   storeChange,
-} from '../ordered-store.ts';
+} from '../../storage/ordered-store.ts';
 import { LaterWrites, MARKS } from './later-writes.ts';
 import { LMDB_NAME, LMDB_NAMES, LmdbFile } from './lmdb-file.ts';
 import { END, hasKeys, type Progress, progressRecord, readProgress } from './progress.ts';

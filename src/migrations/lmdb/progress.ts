@@ -4,7 +4,7 @@
  *
  * Value: JSON. Version log: first, with cluster version 5.
  */
-import type { ByteKey, OrderedStore } from '../ordered-store.ts';
+import type { ByteKey, OrderedStore } from '../../storage/ordered-store.ts';
 
 /** Above every key of a node, and the key of the record. */
 export const END: ByteKey = '\xff'.repeat(10);

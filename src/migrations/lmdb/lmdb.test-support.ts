@@ -1,7 +1,7 @@
 /** LMDB files as older releases wrote them. */
 import { mkdirSync } from 'node:fs';
 import { open } from 'lmdb';
-import type { ByteKey } from '../ordered-store.ts';
+import type { ByteKey } from '../../storage/ordered-store.ts';
 import { LMDB_LAYOUT, packed } from './write-lmdb.ts';
 
 export type LmdbChange = readonly [key: ByteKey, value: Buffer | null];

@@ -7,8 +7,8 @@
  *   node   low u16 | high u16 | flags u16 | key length u16 | key | data; a branch's child is low, high, flags; a leaf's
  *          data length is low, high; flag 1: the data is elsewhere, at page u64 | transaction u64 | pages u64
  */
-import { DamagedError } from '../errors.ts';
-import type { ByteKey } from '../ordered-store.ts';
+import { DamagedError } from '../../storage/errors.ts';
+import type { ByteKey } from '../../storage/ordered-store.ts';
 
 export const HEADER_BYTES = 24;
 export const NODE_BYTES = 8;
