@@ -67,7 +67,7 @@ export async function readKeys({ server, number }: Database, keys: readonly stri
 export const versionOf = (dump: string): number => Buffer.from(dump.slice(-TRAILER_BYTES), 'latin1').readUInt16LE();
 
 function needsPlainRead(dump: RespValue): boolean {
-  if (dump instanceof RespError) return /unknown command|to run the 'dump'/i.test(dump.text);
+  if (dump instanceof RespError) return /unknown command|to run the 'dump'|would hold more elements/i.test(dump.text);
   return typeof dump === 'string' && !isKnownForm(dump.charCodeAt(0), versionOf(dump)) && !isJsonDump(dump);
 }
 
