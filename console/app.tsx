@@ -26,8 +26,6 @@ const RECENT_MAX = 90;
 
 interface Page {
   readonly path: string;
-  /** Of an earlier release, for bookmarks. */
-  readonly formerPath?: string;
   readonly title: string;
   readonly View: ComponentType;
 }
@@ -37,7 +35,7 @@ const PAGES: readonly Page[] = [
   OVERVIEW,
   { path: 'nodes', title: 'Nodes', View: NodePage },
   { path: 'history', title: 'History', View: HistoryPage },
-  { path: 'diagnostics', formerPath: 'causes', title: 'Diagnostics', View: DiagnosticsPage },
+  { path: 'diagnostics', title: 'Diagnostics', View: DiagnosticsPage },
   { path: 'statements', title: 'Statements', View: StatementsPage },
   { path: 'data', title: 'Data', View: DataPage },
   { path: 'connect', title: 'Connect', View: ConnectPage },
@@ -77,7 +75,7 @@ function Console() {
   const [action, setAction] = useState<Action>();
   const [isLoggingIn, setLoggingIn] = useState(false);
   const pages = value?.live.hasLab ? [...PAGES, LAB] : PAGES;
-  const page = pages.find((candidate) => path === candidate.path || path === candidate.formerPath) ?? OVERVIEW;
+  const page = pages.find((candidate) => path === candidate.path) ?? OVERVIEW;
   const health = value && (error ? ({ tone: 'neutral', text: 'Disconnected' } as const) : healthOf(value.live));
   useLayoutEffect(() => {
     document.title = [health?.tone !== 'good' && health?.text, page.title, 'Folkmoot'].filter(Boolean).join(' · ');

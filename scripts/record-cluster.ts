@@ -1,9 +1,9 @@
 /**
  * Records test/cluster-samples/NAME.tar.zst for test/upgrades/cluster-samples.test.ts: the folders of three nodes with SQL, which were
- * killed with writes in their logs, and a backup. The release's own build writes them, and reads what they should hold.
+ * killed with writes in their logs, and a backup. Run it on the built commit of a release, which writes them and reads what they should hold.
  * Never record a sample again: it stands for the folders and backups that users have.
  *
- *   node scripts/record-cluster.ts 0.6
+ *   node scripts/record-cluster.ts 0.7
  */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,33 +14,14 @@ import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts
 import { type Clients, contentsOf, ODD_KEYSPACE } from '../test/support/cluster-contents.ts';
 import { RunningCommand } from '../test/support/command.ts';
 import { StartedNodes } from '../test/support/started-nodes.ts';
-import { withFaults } from '../test/support/store-files.ts';
 import { withDoors } from '../test/support/with-doors.ts';
-import { buildCommit, RELEASES } from './releases/build-commit.js';
 
-type Release = keyof typeof RELEASES;
-
-interface Variant {
-  /** The release that forms the cluster, and the one that writes on after a stop. */
-  readonly releases: readonly [Release, Release];
-  readonly flags?: readonly string[];
-  /** The second release cannot finish the migration of its stores. */
-  readonly isMigrating?: true;
-}
-
-const ODD_VARIANTS: Readonly<Record<string, Variant>> = {
-  '0.5-migrating': { releases: ['0.4', '0.5'], isMigrating: true },
-  '0.6-held-at-3': { releases: ['0.3', '0.6'], flags: ['--hold-cluster-version=3'] },
-};
-/** Release 0.1 made none. PostgreSQL takes 3 MB of a backup, so those of 0.4 and 0.5 are the ones without it in test/backup-samples/. */
-const WITHOUT_BACKUP = ['0.1', '0.4', '0.5'];
 const YEAR_2100_MS = Date.UTC(2100, 0);
 const KEY_BYTES_MAX = 1_850;
 const BATCH_WRITERS = 32;
 
 const [name = ''] = process.argv.slice(2);
-const { releases, flags = [], isMigrating } = ODD_VARIANTS[name] ?? ({ releases: [name, name] } as unknown as Variant);
-const release = Number(releases[0]);
+const release = Number(name);
 const nodes = await StartedNodes.make(
   ...'--postgres=on --tablets=2 --auth=on --superuser=admin --superuser-password=admin-secret'.split(' '),
   ...'--flush-interval-ms=60000 --wal-segment-bytes=1048576 --request-timeout-ms=60000'.split(' '),
@@ -48,9 +29,8 @@ const nodes = await StartedNodes.make(
 const folder = dirname(nodes.dataOf(0));
 const members = (await freeAddresses(3)).slice(0, 3) as [NodeAddress, NodeAddress, NodeAddress];
 
-async function serve(by: Release, ...more: readonly string[]): Promise<void> {
-  nodes.script = `${await buildCommit(RELEASES[by])}/bin/folkmoot.js`;
-  await Promise.all(members.map((address, node) => nodes.start(node, address, members, ...more).ready()));
+async function serve(): Promise<void> {
+  await Promise.all(members.map((address, node) => nodes.start(node, address, members).ready()));
 }
 
 function withClients<T>(use: (clients: Clients) => Promise<T>): Promise<T> {
@@ -62,7 +42,7 @@ function withClients<T>(use: (clients: Clients) => Promise<T>): Promise<T> {
 
 async function command(...words: string[]): Promise<void> {
   const at = [`--host=${members[0].host}:${members[0].ports.admin}`];
-  const { code, stderr } = await new RunningCommand([...words, ...at], {}, undefined, nodes.script).ended;
+  const { code, stderr } = await new RunningCommand([...words, ...at]).ended;
   if (code !== 0) throw new Error(stderr);
 }
 
@@ -86,18 +66,15 @@ async function createAll({ redis, cql, sql }: Clients): Promise<void> {
     `CREATE TYPE ${ODD_KEYSPACE}.place (city text, street text)`,
     `CREATE TABLE ${ODD_KEYSPACE}.homes (k int, place frozen<place>, note text, PRIMARY KEY (k, place))`,
     `CREATE TABLE ${ODD_KEYSPACE}.batches (k int PRIMARY KEY, number int)`,
-    ...(release >= 0.2 ? views : []),
+    ...views,
   ])
     await cql.execute(text);
   await redis.acl('SETUSER', 'anna', '~stored*', '+get');
-  if (release >= 0.3) {
-    await redis.function('LOAD', "#!lua name=lib\nredis.register_function('seven', function() return 7 end)");
-    await redis.config('SET', 'maxmemory-policy', 'volatile-ttl');
-    await redis.config('SET', 'notify-keyspace-events', 'Ex');
-  }
-  if (release >= 0.4) await redis.call('FT.CREATE', 'labels', 'PREFIX', 1, 'doc:', 'SCHEMA', 'label', 'TAG');
+  await redis.function('LOAD', "#!lua name=lib\nredis.register_function('seven', function() return 7 end)");
+  await redis.config('SET', 'maxmemory-policy', 'volatile-ttl');
+  await redis.config('SET', 'notify-keyspace-events', 'Ex');
+  await redis.call('FT.CREATE', 'labels', 'PREFIX', 1, 'doc:', 'SCHEMA', 'label', 'TAG');
   await sql?.query('CREATE TABLE items (name text PRIMARY KEY, n int); GRANT SELECT ON items TO anna');
-  // Release 0.1 kept these in PostgreSQL alone.
   await sql?.query('CREATE ROLE staff; GRANT staff TO anna; ALTER ROLE anna CONNECTION LIMIT 50');
   await command('pg', 'set', 'work_mem', '5MB');
 }
@@ -116,13 +93,11 @@ async function writeKeys({ redis }: Clients, round: string): Promise<void> {
     await redis.hset(`${round}:hash:${size}`, ...all.flatMap((field) => [field, round]));
     await redis.zadd(`${round}:zset:${size}`, ...all.flatMap((member, score) => [score, member]));
   }
-  if (release >= 0.2) {
-    for (const id of ['1-1', '1-2']) await redis.xadd(`${round}:stream`, id, 'field', round);
-    await redis.xgroup('CREATE', `${round}:stream`, 'workers', 0);
-    await redis.xreadgroup('GROUP', 'workers', 'one', 'STREAMS', `${round}:stream`, '>');
-  }
-  if (release >= 0.4) await redis.call('JSON.SET', `${round}:json`, '$', '{"a":[1.5,"b"]}');
-  if (release >= 0.3) await Promise.all([redis.select(3), redis.set(round, 'of database 3'), redis.select(0)]);
+  for (const id of ['1-1', '1-2']) await redis.xadd(`${round}:stream`, id, 'field', round);
+  await redis.xgroup('CREATE', `${round}:stream`, 'workers', 0);
+  await redis.xreadgroup('GROUP', 'workers', 'one', 'STREAMS', `${round}:stream`, '>');
+  await redis.call('JSON.SET', `${round}:json`, '$', '{"a":[1.5,"b"]}');
+  await Promise.all([redis.select(3), redis.set(round, 'of database 3'), redis.select(0)]);
 }
 
 async function writeRows({ cql, sql }: Clients, round: string): Promise<void> {
@@ -170,32 +145,22 @@ async function record(file: string, clients: Clients): Promise<void> {
 try {
   // PostgreSQL may run under another account.
   chmodSync(folder, 0o755);
-  await serve(releases[0]);
+  await serve();
   await withClients(async (clients) => {
     await createAll(clients);
     await Promise.all([writeKeys(clients, 'stored'), writeRows(clients, 'stored'), writeOddRows(clients, '1.5')]);
     await clients.redis.mset('{gone}a', 'soon', '{gone}b', 'soon');
-    // More than one step of the migration.
-    for (let key = 0; isMigrating && key < 300; key += 1) await clients.redis.set(`ballast:${key}`, 'x'.repeat(50_000));
-    if (WITHOUT_BACKUP.includes(name) || name in ODD_VARIANTS) return;
     await record('backup.json', clients);
     await command('backup', join(folder, 'backup'));
   });
   // A node that stops writes its store. What comes afterwards is only in the logs.
   await nodes.stop(0, 1, 2);
-  if (isMigrating) nodes.env = withFaults({ UNREADABLE_LMDB: '\\.run$' });
-  await serve(releases[1], ...flags);
+  await serve();
   await withClients(async (clients) => {
-    if (isMigrating) await sleep(10_000);
     await clients.cql.execute(`ALTER TYPE ${ODD_KEYSPACE}.place ADD zip text`);
     await Promise.all([writeKeys(clients, 'logged'), writeRows(clients, 'logged'), writeOddRows(clients, '1.50')]);
     await clients.redis.del('{gone}a', '{gone}b');
-    for (let key = 0; isMigrating && key < 300; key += 2) await clients.redis.del(`ballast:${key}`);
     await clients.cql.execute("DELETE FROM shop.items WHERE name = 'stored' AND n = 2");
-  });
-  // Its last flush puts the marks of what was deleted into the sorted files.
-  if (isMigrating) await nodes.stop(2);
-  await withClients(async (clients) => {
     await record('folders.json', clients);
     await killAmidBatches(clients);
   });

@@ -65,7 +65,6 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake('new-list-loses-the-edits-beside-it', EDITS, 'log, since);', 'log, []);'),
   mistake('edit-keeps-removed-records', 'manifest-edits.ts', 'removed.push(key);', 'removed.length = 0;'),
   mistake('start-removes-the-parts', 'store-state.ts', 'new Set(this.manifest.partNames)', 'new Set<string>()'),
-  mistake('edits-come-too-early', EDITS, ' && this.#options.mayEdit()', ''),
   mistake(
     'flush-skips-a-stripe',
     'flushed-file.ts',

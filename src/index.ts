@@ -20,7 +20,6 @@ export type {
 } from './admin/cluster-status.ts';
 export { ERRORS, type ErrorCode, type ErrorKind, FolkmootError } from './base/errors.ts';
 export type { LogFields, Logger } from './base/log.ts';
-export type { PlannedOptions } from './base/obstacles.ts';
 export type { NodePorts } from './cluster/view.ts';
 export { createLogger, type LogOptions, type RootLogger } from './node/logger.ts';
 export { Node } from './node/node.ts';

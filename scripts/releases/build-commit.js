@@ -6,14 +6,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-export const RELEASES = {
-  0.1: '6207b17',
-  0.2: '4986816',
-  0.3: '3a7c31e0',
-  0.4: 'f191d625',
-  0.5: '90d49574',
-  0.6: '1950b786',
-};
+/** The one release that may run beside this one. */
+export const LAST_RELEASE = '1950b786';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const BUILDS = join(ROOT, '.dist-commits');
@@ -38,7 +32,6 @@ export async function buildCommit(name) {
     config.compilerOptions.noCheck = true;
     await writeFile(join(cwd, 'tsconfig.build.json'), JSON.stringify(config));
     await run(process.execPath, ['scripts/build.js'], { cwd });
-    await keepReleasedLua(cwd);
     await chmod(cwd, 0o755);
     await rename(cwd, folder).catch((error) => {
       // Unless another process has built it meanwhile.
@@ -48,18 +41,4 @@ export async function buildCommit(name) {
   } finally {
     await rm(cwd, { recursive: true, force: true });
   }
-}
-
-/**
- * Releases up to 0.5 call a Lua module that has other exports than today's, so they find theirs first.
- * @param {string} folder Of the built package.
- */
-async function keepReleasedLua(folder) {
-  const name = 'wasmoon-lua5.1';
-  const released = join(ROOT, 'node_modules/released-lua');
-  const { dependencies } = JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'));
-  const { version } = JSON.parse(await readFile(join(released, 'package.json'), 'utf8'));
-  if (dependencies[name] !== version) return;
-  await mkdir(join(folder, 'dist/node_modules'));
-  await symlink('../../../../node_modules/released-lua', join(folder, 'dist/node_modules', name));
 }

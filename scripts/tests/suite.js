@@ -32,7 +32,7 @@ const DOORS = inFolders({
   'test/cql': 'failover',
   'test/package': 'testing-example',
   'test/postgres-servers': 'embedded',
-  'test/upgrades': 'released-surface',
+  'test/upgrades': 'released-names',
 });
 
 /** They guard the promises, and what the simulator cannot show: PostgreSQL's supervision, TLS, real disks and real clients. */
@@ -60,10 +60,10 @@ const RELEASE = inFolders({
   'test/operations': 'console-operations deploy-chart deploy-image.release drill findings monitoring verify',
   'test/package': 'applications.release examples old-node',
   'test/postgres-gateway': 'keycloak',
-  'test/postgres-servers': 'extensions groups-faults slot-failover upgrade upgrade-roles',
+  'test/postgres-servers': 'extensions groups-faults slot-failover upgrade',
   'test/redis': 'clients-python libraries search-libraries sentinel workers',
   'test/security': 'login-clients',
-  'test/upgrades': 'converting-upgrade killed-conversion released-data return-to-release unfinished-upgrade',
+  'test/upgrades': 'killed-conversion',
 });
 
 /** The files that this module names, for the test that they all exist. */
@@ -73,7 +73,7 @@ export const TIERS = /** @type {const} */ (['fast', 'doors', 'always', 'by-chang
 
 /** The first pattern that matches a path, of a source or of a test, gives its area. */
 const AREA_PATTERNS = {
-  versions: /^test\/(upgrades|released-surface|data-samples|backup-samples)\/|^src\/cluster\/.*(version|upgrade)/,
+  versions: /^test\/(upgrades|(cluster|data|backup)-samples)\/|^src\/cluster\/.*(version|upgrade)/,
   backup: /^(src|src\/cli|src\/cluster|src\/pg|test|sim)\/(backup|standby)/,
   postgres: /^src\/((doors|clients|transfer)\/postgres|pg|postgres-rules)\/|^test\/postgres-/,
   redis:

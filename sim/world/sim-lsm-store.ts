@@ -135,7 +135,7 @@ export class SimLsmStore {
     this.#disk.crash(false);
   }
 
-  async open(lane: Lane, clock: Clock, mayEditManifest: () => boolean): Promise<OrderedStore> {
+  async open(lane: Lane, clock: Clock): Promise<OrderedStore> {
     const { storeSizes, storeDescriptors, coldShare } = this.#shape;
     const own = this.#disk.forProcess(lane);
     const prng = this.#prng.fork();
@@ -155,7 +155,6 @@ export class SimLsmStore {
       indexBytesMax: storeSizes.fileBytes,
       descriptorsMax: storeDescriptors,
       checkedBytesMax: Number.POSITIVE_INFINITY,
-      mayEditManifest,
     });
     const ingest = store.ingest.bind(store);
     store.ingest = (slices, ...rest) => {

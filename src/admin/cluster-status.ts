@@ -4,7 +4,7 @@
  */
 import type { Sibling } from '../cluster/machines.ts';
 import type { StandbyHealth } from '../cluster/standby/standby-health.ts';
-import type { LackOfRoom, NodeId, NodePorts, Slot, TabletId } from '../cluster/view.ts';
+import type { NodeId, NodePorts, Slot, TabletId } from '../cluster/view.ts';
 
 export interface ClusterStatus {
   /** Empty while the cluster is not formed. */
@@ -57,8 +57,6 @@ export interface ClusterStatus {
   readonly olderNodes?: readonly string[];
   /** During an upgrade: names of the members that run older software or cannot be reached. */
   readonly upgradeWaitsFor?: readonly string[];
-  /** During an upgrade: the members of release 0.5 that lack the disk space to migrate their stores. */
-  readonly upgradeLacksRoom?: readonly LackOfRoom[];
   /** Goes up with every change of nodes, tablets, leaders or liveness. */
   readonly viewVersion: number;
 }
@@ -181,14 +179,6 @@ export interface NodeStatus {
   readonly epoch?: number;
   /** Given for the node that answered only. */
   readonly uptime_s?: number;
-  /** While a node of release 0.5 migrates its store to sorted files. Given for the node that answered only. */
-  readonly migration?: StoreMigration;
-}
-
-export interface StoreMigration {
-  readonly percent: number;
-  /** Why it waits; left out while it gets on. */
-  readonly problem?: string | undefined;
 }
 
 export interface TabletStatus {

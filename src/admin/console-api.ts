@@ -327,7 +327,7 @@ export interface ConsoleSource {
   /** `begin` resolves with the name of the node that takes one. */
   readonly fullBackups: { begin(): Promise<string> };
   /** Resolves with `Live` as JSON, which is made once for all who ask. */
-  live(tabletsVersion: string, hidesSettings?: boolean): Promise<string>;
+  live(tabletsVersion: string, hidesSettings: boolean): Promise<string>;
   tablets(): Promise<TabletReport>;
   /** With `node`: its own charts, and the events that are about it. */
   history(span_ms: number, node?: NodeId): Promise<History>;

@@ -7,7 +7,6 @@ import type { Command } from './command.ts';
 import { compactCommand } from './compact.ts';
 import { demoCommand } from './demo.ts';
 import { doctorCommand } from './doctor.ts';
-import { downgradeCommand } from './downgrade.ts';
 import { drainCommand } from './drain.ts';
 import { exportCommand } from './export.ts';
 import { importCommand } from './import.ts';
@@ -42,7 +41,6 @@ export const COMMANDS: readonly Command[] = [
   replicationFactorCommand,
   preferZoneCommand,
   upgradeCommand,
-  downgradeCommand,
   cloneCommand,
   recoverCommand,
   pgCommand,

@@ -1,7 +1,6 @@
 /** `folkmoot doctor`: what is wrong with a cluster or soon will be, why that matters, and what mends it. */
 import type { AdminClient } from '../admin/admin-client.ts';
 import type { DoctorReport, Finding } from '../admin/doctor/checkup.ts';
-import { findingsOf } from '../admin/doctor/findings.ts';
 import { describeError } from '../base/errors.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
@@ -26,13 +25,6 @@ async function askForReport(client: AdminClient): Promise<DoctorReport> {
     return (await client.call('GET', '/api/doctor')) as DoctorReport;
   } catch (error) {
     const { code } = describeError(error);
-    // A node of an earlier release.
-    if (code === 'NOT_FOUND') {
-      const status = await client.status();
-      const tooOld = status.nodes.map(({ id }) => id);
-      const checkup = { now_ms: Date.now(), status, vitals: [], tooOld, lastSeal_ms: null };
-      return { findings: findingsOf(checkup).filter((finding) => finding.code !== 'no-backup') };
-    }
     if (code !== 'NOT_READY') throw error;
     const reasons = await client.clusterProblems();
     const finding: Finding = {

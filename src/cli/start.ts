@@ -98,7 +98,7 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   const machine = place && { place, dataFolder, link: new SupervisorLink() };
   settleMemoryBudget(options['memory-bytes'], Math.max(wanted, number));
   // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
-  const { Node } = await import('../node/node.ts');
+  const { NodeLife } = await import('../node/node-life.ts');
   const { checkStandbyOptions, ScheduledFollower } = await import('./standby/scheduled-follower.ts');
   const { TargetTrials } = await import('./standby/target-trials.ts');
   const { SelfDemotion } = await import('./standby/self-demotion.ts');
@@ -114,13 +114,13 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   const log = logger.child({ name: processName(nodeName(options), number) });
   const asked = optionsOfProcess({ ...nodeOptionsFrom(options, dataFolder, log, access), readAccess }, number);
   const backup = await scheduledBackup(options, log);
-  const node = new Node(fittedToMemory(asked, memoryLimit_bytes(), context.given), machine);
+  const node = new NodeLife(fittedToMemory(asked, memoryLimit_bytes(), context.given), machine);
   if (machine !== undefined) serveSupervisor(node, machine, log);
-  if (backup !== undefined) node.console.fullBackups.offer(backup);
+  if (backup !== undefined) node.admin.console.fullBackups.offer(backup);
   if (options.supervised && isLoopback(options.listen)) followLabOrders(node);
   const follower = new ScheduledFollower(node, options, log);
   const trials = new TargetTrials(node, options, log);
-  node.offerTargets((request) => trials.answer(request));
+  node.admin.survey.offer((request) => trials.answer(request));
   const demotion = new SelfDemotion(node, options['demote-when-replaced'], log);
   const serving = serve(node, context, logger, () => follower.whenCopied());
   const before = await Promise.race([number === 1 ? serving : serving.catch(asErrorOfProcess), told]);

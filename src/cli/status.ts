@@ -2,7 +2,6 @@
 
 import { type ClusterStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
 import { CUT_OFF_CURE, CUT_OFF_EFFECT, cutOffProblem, isCutOff } from '../admin/cut-off.ts';
-import { migrationText } from '../admin/doctor/version-findings.ts';
 import { machinesOf, processesText } from '../admin/machine-status.ts';
 import type { WaitReport } from '../admin/plan-report.ts';
 import { ledElsewhere } from '../admin/preferred-zone.ts';
@@ -10,7 +9,6 @@ import { layoutOf, riskSentences, risksOf, stoppedTablets, totalsOf } from '../a
 import { bytesText, count, counted } from '../base/count.ts';
 import { LAST_RESORT } from '../base/last-resort.ts';
 import { portList } from '../base/ports.ts';
-import { lackOfRoom, MAKE_ROOM_TO_MIGRATE } from '../cluster/cluster-version.ts';
 import { processesOf } from '../cluster/machines.ts';
 import { zonesText } from '../cluster/metadata/zone-order.ts';
 import { adminClient } from './admin-host.ts';
@@ -115,7 +113,6 @@ function attentionLines(status: ClusterStatus, waits: readonly WaitReport[]): st
     ...waits.map(({ problem, cure }) => `WAITING: ${problem}. ${cure}`),
     ...status.nodes.flatMap(({ name, sick }) => (sick === undefined ? [] : [`${name} is DEGRADED: ${sick}`])),
     ...upgradeLines(status),
-    ...migrationLines(status),
   ];
 }
 
@@ -149,12 +146,6 @@ function upgradeLines({ clusterVersion, clusterVersionHeldBy, olderNodes, upgrad
     `cluster version ${clusterVersion} is held by ${clusterVersionHeldBy.join(', ')} until "folkmoot upgrade finish"`,
     ...(olderNodes ? [`on an older release: ${olderNodes.join(', ')}`] : []),
   ];
-}
-
-function migrationLines({ upgradeLacksRoom, nodes }: ClusterStatus): string[] {
-  const lines = nodes.flatMap(({ name, migration }) => (migration ? [migrationText(name, migration)] : []));
-  if (upgradeLacksRoom) lines.push(`THE UPGRADE WAITS: ${lackOfRoom(upgradeLacksRoom)}. ${MAKE_ROOM_TO_MIGRATE}`);
-  return lines;
 }
 
 function zoneLine(status: ClusterStatus): string {

@@ -7,16 +7,14 @@
  * what is stored and what depends on the cluster version, not what two nodes offer each other in a handshake.
  *
  * Nothing that runs is older than `FLOOR_VERSION`, so no code asks whether the cluster has reached it:
- *  1. A peer that does not speak it is refused in the handshake.
- *  2. A metadata leader that finds a lower version raises it to the floor at once, whoever is dead: by 1, a dead member
- *     can only return with software that understands it.
- *  3. Until then a node takes no lease on the catalog and changes nothing in it, so it serves nothing and leaves its tablets
- *     to others. Its folder keeps the old version, and the old release can have it back after `folkmoot downgrade`.
- * What older releases have stored is still read (docs/internals/old-formats.md).
+ *  1. A node whose folder is below it does not start beside an older release, nor under a hold below it (migrations/older-cluster.ts).
+ *     Until its cluster has reached the floor, the handshake refuses every release but this one.
+ *  2. A metadata leader that finds a lower version raises it to the floor at once, whoever is dead. From then on the handshake refuses
+ *     whoever does not speak the floor, so a dead member can only return with software that understands it.
+ *  3. Until then a node takes no lease on the catalog and changes nothing in it, so it serves nothing.
+ * What older releases have stored is still read (migrations/README.md).
  */
-import { bytesText } from '../base/count.ts';
-import { listed } from '../base/listed.ts';
-import type { ClusterView, LackOfRoom } from './view.ts';
+import type { ClusterView } from './view.ts';
 
 /**
  * Named after the release that introduced each. Also the version of the peer protocol and of `node.json`.
@@ -25,6 +23,7 @@ import type { ClusterView, LackOfRoom } from './view.ts';
  *  - Readings of monotonic clocks between nodes (`Service.redisClock`), by which a missing receipt proves that a forwarded write has not
  *    happened. A node of 0.6 would not answer the call, nor send its reading with the receipts.
  *  - The catalog request `REQUIRE_LOGINS`, which a metadata leader of 0.6 would answer without turning logins on.
+ *  - A fifth argument of `@IMPORT`, with the producers of a stream, which a leader of 0.6 would refuse.
  *  - `user doors` for one door, which a node of 0.6 would not enforce. ACL SETUSER stores `Role.door` also at version 6, since 0.6 keeps
  *    the field, and a user without it would keep all doors for good.
  */
@@ -35,18 +34,13 @@ export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion
 export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_7;
 
 /** The oldest version that a running node may speak. */
-export const FLOOR_VERSION: ClusterVersion = ClusterVersion.v0_3;
+export const FLOOR_VERSION: ClusterVersion = ClusterVersion.v0_6;
 
 /** The first version whose release keeps its store in sorted files. */
-export const SORTED_FILES_VERSION: ClusterVersion = ClusterVersion.v0_5;
+export const SORTED_FILES_VERSION = 5;
 
 /** That of release 0.1, which did not store it. */
 export const FIRST_VERSION = 1;
-
-/** Whether the store of a node with this identity may use the manifest's edits, which release 0.5 refuses. */
-export function hasManifestEdits({ clusterVersion = FIRST_VERSION }: { readonly clusterVersion?: number }): boolean {
-  return clusterVersion >= ClusterVersion.v0_6;
-}
 
 export function clusterVersionOf({ upgrade }: ClusterView): number {
   return upgrade?.from ?? NEWEST_VERSION;
@@ -62,21 +56,11 @@ export function versionObstacle({ upgrade }: ClusterView, needed: ClusterVersion
   if (upgrade === undefined || upgrade.from >= needed) return null;
   if (upgrade.heldBy?.length)
     return `${feature} cannot be used while the cluster version is held at ${upgrade.from}: "folkmoot upgrade finish" ends the hold, and with it the way back`;
-  if (upgrade.lackingRoom !== undefined && upgrade.waitsFor.length === 0)
-    return `${feature} cannot be used until the upgrade is finished: ${lackOfRoom(upgrade.lackingRoom)}`;
   const cure =
     upgrade.waitsFor.length === 0
       ? 'that is being confirmed, try again shortly'
       : `upgrade, start or remove ${upgrade.waitsFor.join(', ')}`;
   return `${feature} cannot be used until all nodes run Folkmoot ${releaseOf(needed)} or newer: ${cure}`;
-}
-
-export const MAKE_ROOM_TO_MIGRATE = 'Free some space on that volume, enlarge it, or delete data.';
-
-/** Why the version does not rise to 5. */
-export function lackOfRoom(nodes: readonly LackOfRoom[]): string {
-  const needs = nodes.map(({ name, missing_bytes }) => `${name} needs ${bytesText(missing_bytes)} more`);
-  return `there is too little free disk space to migrate the stores (${listed(needs)})`;
 }
 
 /** What a node is told whose software is older than its cluster. */
@@ -92,7 +76,7 @@ export function belowFloor(spoken: number): string {
 /** Cause and cure, where the release that `other` names has no version in common with this one. */
 export function cannotRunBeside(other: string): string {
   const own = releaseOf(NEWEST_VERSION);
-  return `${other} cannot run beside ${own}: upgrade the nodes one release at a time, or run ${own} on all of them`;
+  return `${other} cannot run beside ${own}: finish the upgrade to ${releaseOf(FLOOR_VERSION)} first, or stop all nodes and start them with ${own}`;
 }
 
 export function releaseOf(version: number): string {

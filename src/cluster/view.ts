@@ -106,15 +106,6 @@ export interface PendingUpgrade {
   readonly older?: readonly string[];
   /** Names of the members that keep the version from rising by itself. */
   readonly heldBy?: readonly string[];
-  /** The members that lack the disk space to migrate their stores; left out when none does. */
-  readonly lackingRoom?: readonly LackOfRoom[];
-}
-
-export interface LackOfRoom {
-  /** Of the node. */
-  readonly name: string;
-  /** How much more free space it needs. */
-  readonly missing_bytes: number;
 }
 
 export interface ClusterView {

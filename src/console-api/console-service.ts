@@ -93,7 +93,7 @@ export class ConsoleService implements ConsoleSource {
     this.#live.hasLab = true;
   }
 
-  live(tabletsVersion: string, hidesSettings = true): Promise<string> {
+  live(tabletsVersion: string, hidesSettings: boolean): Promise<string> {
     return this.#live.json(tabletsVersion, hidesSettings);
   }
 

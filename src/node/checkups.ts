@@ -23,8 +23,6 @@ const VITALS: Procedure<boolean, NodeVitals> = {
     certificateExpires_ms: orNull(finite),
     load: recordOf({ requests: count, topSlot: count, topRequests: count }),
     unsentHeartbeats: optional(listOf(recordOf({ to: count, address: text, cause: text }))),
-    // Only nodes of release 0.5 migrate while they serve.
-    migration: optional(recordOf({ percent: count, problem: optional(text) })),
     setup: optional(
       recordOf({
         machine: text,

@@ -17,7 +17,6 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
   const alive = new Set(view.nodes.filter((node) => node.alive).map((node) => node.id));
   const { metadata } = cluster;
   // The view is not made anew for each change of the numbers.
-  const upgradeLacksRoom = cluster.version.pending?.lackingRoom;
   let underReplicated = 0;
   const tablets = view.tablets.map((tablet) => {
     const leadership = cluster.leaders.get(tablet.id);
@@ -74,7 +73,6 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),
     ...(view.upgrade?.older?.length ? { olderNodes: view.upgrade.older } : {}),
     ...(view.upgrade?.heldBy?.length ? { clusterVersionHeld: true, clusterVersionHeldBy: view.upgrade.heldBy } : {}),
-    ...(upgradeLacksRoom && { upgradeLacksRoom }),
     restoring: openRestore(cluster.catalog)?.plan.what,
     standby: cluster.standby.health,
     recoveries: metadata.cluster?.recoveries,

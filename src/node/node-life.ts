@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { AdminServer } from '../admin/admin-server.ts';
 import type { FirstAccess } from '../admin/admin-source.ts';
-import type { HealthReport } from '../admin/cluster-status.ts';
+import type { ClusterStatus, HealthReport } from '../admin/cluster-status.ts';
 import type { Timer } from '../base/clock.ts';
 import { FolkmootError, folderError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
@@ -24,8 +24,9 @@ import { machineFieldsOf } from './machine/process-options.ts';
 import type { MachineProcess } from './machine/supervisor-link.ts';
 import { addressOf, announcedOf, nameOf } from './node-address.ts';
 import { type Life, NodeAdmin } from './node-admin.ts';
-import type { NodeOptions } from './node-api.ts';
+import type { NodeApi, NodeOptions } from './node-api.ts';
 import { assembleNode, type LifeCallbacks, type NodeParts } from './node-parts.ts';
+import { checkOlderFolder } from './older-folder.ts';
 import { makeRoomToStart } from './open-store.ts';
 import { ownAddresses, warnOfOtherFamily } from './own-name.ts';
 import { untilServing } from './postgres-groups.ts';
@@ -38,7 +39,7 @@ const GRACE_MS = 150;
 const DISK_USAGE_INTERVAL_MS = 2_000;
 const ACCESS_RETRY_MS = 500;
 
-export class NodeLife implements Life {
+export class NodeLife implements Life, NodeApi {
   readonly admin: NodeAdmin;
   readonly #options: NodeOptions;
   readonly #log: Logger;
@@ -151,6 +152,10 @@ export class NodeLife implements Life {
     return this.#removed;
   }
 
+  status(): ClusterStatus {
+    return this.admin.status();
+  }
+
   get leadsMetadata(): boolean {
     return this.#parts.cluster.leadsMetadata;
   }
@@ -203,6 +208,7 @@ export class NodeLife implements Life {
     liveness.addresses = await ownAddresses(this.#options.host, this.#log, () => this.#stopped);
     void warnOfOtherFamily(this.#options.host, addressOf(this.#options), this.#log);
     if (this.#stopped) throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
+    await checkOlderFolder(this.#options);
     // The lock's file needs room too. A node that still runs here can lose a piece of its reserve without harm.
     await makeRoomToStart(dataFolder);
     this.#lock = await lockFolder(dataFolder);

@@ -15,7 +15,7 @@ import { type Knowledge, postureOf } from '../cluster/access/posture.ts';
 import { shareLogins } from '../cluster/access/sibling-logins.ts';
 import { serveUtilization } from '../cluster/backup/utilization.ts';
 import { Cluster } from '../cluster/cluster.ts';
-import { FIRST_VERSION, hasManifestEdits } from '../cluster/cluster-version.ts';
+import { FIRST_VERSION, FLOOR_VERSION } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import type { PeerGate } from '../cluster/transport/proving-network.ts';
@@ -265,8 +265,7 @@ function makeCluster(
       });
       const disk = new WatchedDisk(new RealDisk(), liveness, () => faults.diskDelay_ms);
       const descriptorsMax = fileSharesHere(options.clients_max).store;
-      const mayEditManifest = (): boolean => hasManifestEdits(cluster.identity);
-      const opening = { isChecked, givesUpUnread, hasThread: true, descriptorsMax, mayEditManifest };
+      const opening = { isChecked, givesUpUnread, hasThread: true, descriptorsMax };
       const storage = await openStorage(options, disk, prng.fork(), canRebuild, opening);
       blockingReads.check(new RealDisk(), join(options.dataFolder, STORE_FOLDER));
       return storage;
@@ -293,7 +292,8 @@ function makeCluster(
     healAfter_ms: options.healAfter_ms,
     splitBytes: options.split_bytes,
     mergeAfter_ms: options.mergeAfter_ms,
-    heldVersion: options.holdClusterVersion,
+    // The manual lets a hold stay in the options after its upgrade.
+    heldVersion: (options.holdClusterVersion ?? 0) >= FLOOR_VERSION ? options.holdClusterVersion : undefined,
     closeDoors: () => life.closeDoors(Math.min(options.drainTimeout_ms, REMOVAL_DRAIN_MS_MAX)),
     balanceAfter_ms: options.balanceAfter_ms,
     readCacheBytes: options.readCache_bytes,

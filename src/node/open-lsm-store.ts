@@ -34,7 +34,6 @@ export interface LsmOpening {
   readonly disk?: Disk;
   /** Nothing on the disk changes. The folder must be there. */
   readonly isReadOnly?: boolean;
-  readonly mayEditManifest?: (() => boolean) | undefined;
 }
 
 export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<LsmStore> {
@@ -56,6 +55,5 @@ export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<
     checkedBytesMax,
     isCheckFinal: opening.isCheckFinal === true,
     isReadOnly,
-    mayEditManifest: opening.mayEditManifest,
   });
 }

@@ -62,8 +62,6 @@ export interface StoreOpening {
   readonly isReadOnly?: boolean;
   /** Reads have failed for long, and the other nodes are well: a store that still cannot be opened counts as damaged. */
   readonly givesUpUnread?: boolean;
-  /** Whether the cluster has reached the version from which a large manifest gets edits. */
-  readonly mayEditManifest?: () => boolean;
   readonly checkDamage?: ConversionOptions['checkDamage'];
   /** Called before each step of a conversion, which it ends by throwing. */
   readonly beforeStep?: (percent: number) => void;
@@ -144,7 +142,6 @@ async function openConverted(folder: string, logger: Logger, opening: StoreOpeni
       isReadOnly,
       isCheckFinal: isChecked,
       descriptorsMax: opening.descriptorsMax,
-      mayEditManifest: opening.mayEditManifest,
       ...(isChecked && { checkedBytesMax: Number.POSITIVE_INFINITY }),
       ...(hasThread && { threadCode: threadCodeOf(logger) }),
     });

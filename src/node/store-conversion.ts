@@ -9,7 +9,6 @@ import { unlessAbsent } from '../base/absence.ts';
 import { bytesText } from '../base/count.ts';
 import { errnoOf, FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
-import { shellLine } from '../base/shell-line.ts';
 import { SORTED_FILES_VERSION } from '../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { bytesToConvert } from '../migrations/lmdb/convert.ts';
@@ -25,12 +24,11 @@ const LOG_INTERVAL_MS = 10_000;
 const REBUILD_VOTERS_MIN = 3;
 const MAKE_ROOM = 'No data was changed. Free some space on that volume or enlarge it, and try again.';
 const USE_OLDER =
-  'Nothing was removed, so the older release may still serve the other data. Below cluster version 5, run "folkmoot downgrade" before you start it. To go on with this release, restore a backup, or run "folkmoot recover", which takes what still reads well.';
+  'Nothing was removed, so the older release may still serve the other data. Below cluster version 5, run "folkmoot downgrade" of release 0.6 before you start it. To go on with this release, restore a backup, or run "folkmoot recover", which takes what still reads well.';
 
 export interface StoreConversionOptions {
   readonly dataFolder: string;
   readonly logger: Logger;
-  readonly holdClusterVersion?: number | undefined;
 }
 
 export interface StartFacts {
@@ -73,20 +71,12 @@ export class StoreConversion {
 
   async #run(facts: StartFacts): Promise<void> {
     const { canRebuild, isRecovering, givesUpUnread, clusterVersion, markSortedFiles } = facts;
-    const { dataFolder, logger, holdClusterVersion = SORTED_FILES_VERSION } = this.#options;
+    const { dataFolder, logger } = this.#options;
     await rm(join(dataFolder, SURVEY_FOLDER), { recursive: true, force: true });
     const [store, spare] = [join(dataFolder, STORE_FOLDER), join(dataFolder, SPARE_FOLDER)];
     const [ofStore, ofSpare] = [await roomToConvert(store), await roomToConvert(spare)];
     await needRoom(ofStore === null ? dataFolder : store, (ofStore ?? 0) + (ofSpare ?? 0));
-    if (clusterVersion < SORTED_FILES_VERSION) {
-      await markSortedFiles();
-      if (ofStore !== null || holdClusterVersion < SORTED_FILES_VERSION) {
-        logger.info(
-          {},
-          `to go back to an older release below cluster version ${SORTED_FILES_VERSION}, stop this node and run \`folkmoot downgrade --data=${shellLine(dataFolder)}\` first`,
-        );
-      }
-    }
+    if (clusterVersion < SORTED_FILES_VERSION) await markSortedFiles();
     const checkDamage = (key: ByteKey, sorted: OrderedStore): void => {
       if (isRecovering || (canRebuild && !hasTooFewVoters(sorted))) return;
       const what = `the value of key ${Buffer.from(key, 'latin1').toString('hex')} is damaged in ${store}`;

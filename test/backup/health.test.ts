@@ -15,15 +15,13 @@ import type { Live } from '../../src/admin/console-api.ts';
 import type { DoctorReport, Finding } from '../../src/admin/doctor/checkup.ts';
 import { openRepository, openTarget } from '../../src/backup/repository/repository.ts';
 import { makeVerifier, verifierText } from '../../src/cluster/access/scram.ts';
-import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
+import type { NodeAddress } from '../../src/node/launch/addresses.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, RunningCommand } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
 import { hasPostgres, hasS3, needsPostgres, RCLONE } from '../support/probes.ts';
 import { needs, Program } from '../support/programs.ts';
 import { hasPrometheus, startPrometheus } from '../support/prometheus.ts';
-import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
-import { StartedNodes } from '../support/started-nodes.ts';
 
 const RULES = new URL('../../deploy/monitoring/alerts.yml', import.meta.url).pathname;
 const POLL = { timeout: DEADLINE_MS, interval: 250 };
@@ -300,37 +298,4 @@ describe('other clusters and releases', () => {
     await isContent();
     expect(JSON.parse((await run('backup', 'status', '--json')).stdout).schedules).toMatchObject([{ target: own }]);
   });
-
-  test.skipIf(!hasRelease)(
-    `the record outlasts a return to 0.3, whose nodes this command backs up${needsRelease}`,
-    async () => {
-      const [target, other, release] = [newTarget(), newTarget(), await buildRelease('0.3')];
-      const nodes = await StartedNodes.make('--postgres=off', '--tablets=2', `--backup-to=${target}`, ...BRISK_FLAGS);
-      onTestFinished(() => nodes.close());
-      const [address] = (await freeAddresses(1)) as [NodeAddress];
-      const { run, follow, finds, isContent } = operatorOf(address);
-      const startHeld = () => nodes.start(0, address, [address], '--hold-cluster-version=3').ready(DEADLINE_MS);
-      await startHeld();
-      await isContent();
-      await nodes.stop(0);
-      await nodes.downgrade(0);
-
-      nodes.script = release;
-      await nodes.start(0, address, [address]).ready(DEADLINE_MS);
-      const command = follow(other);
-      await command.printed(/restore point 2 of/);
-      const status = await run('backup', 'status', '--json');
-      expect([status.code, JSON.parse(status.stdout)]).toMatchObject([0, { state: 'ok', schedules: [] }]);
-      renameSync(other, `${other}.away`);
-      await command.printed(/no longer there.*no longer there/s);
-      expect(existsSync(other)).toBe(false);
-      command.killGroup();
-      await nodes.stop(0);
-
-      renameSync(target, `${target}.away`);
-      nodes.script = undefined;
-      await startHeld();
-      await finds('backup-history-lost', /no longer there/);
-    },
-  );
 });

@@ -10,7 +10,6 @@ import { restore } from '../../src/backup/restore.ts';
 import type { Selection } from '../../src/backup/selection.ts';
 import { PostgresRestore } from '../../src/backup/sql/groups.ts';
 import { withStage } from '../../src/backup/stage.ts';
-import { tabletsPartOf } from '../../src/backup/tablets-part.ts';
 import { METADATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
 import { slotKey, TABLE_SPACE_FIRST } from '../../src/cluster/routing/key-spaces.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
@@ -103,16 +102,6 @@ describe('keys and rows', () => {
     expect(await valueAt(second - 1)).toContain('the oldest moment');
     expect(await valueAt(third - 1)).toBe('second');
     expect(await valueAt(third)).toBe('third');
-  });
-
-  test.each([
-    { options: { 'hold-cluster-version': 5 }, version: 1 },
-    { options: {}, version: 2 },
-  ])('with $options the stream has version $version, and release 0.5 reads only 1', async ({ options, version }) => {
-    const node = await startBackupNode('off', options);
-    await node.redis.set('key', 'value');
-    const repository = await openRepository({ target: await backUp(node) });
-    expect(tabletsPartOf(await repository.readSeal(await repository.findSeal())).detail.version).toBe(version);
   });
 
   test('half a collection is completed if its restore resumes, and removed if that is given up', async () => {

@@ -7,7 +7,6 @@ import { DEADLINE_MS } from '../support/deadline.ts';
 import { hasNamespaces, type Machine, needsNamespaces, PrivateNetwork } from '../support/private-network.ts';
 import { hasPostgres, hasRedisSource, pythonWith } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
-import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 
 const POLL = { timeout: DEADLINE_MS, interval: 200 };
 const PASSWORD = 'only-for-this-test';
@@ -145,15 +144,6 @@ print(*sorted(host.address for host in cluster.metadata.all_hosts() if host.is_u
     await expect.poll(unsent, POLL).toEqual([]);
     await untilAllAreAlive(3, '10.0.0.1', 'four', 'moving');
     expect((first.stdout + first.stderr).match(/heartbeats to a peer cannot be sent/g)).toHaveLength(2);
-  });
-
-  test.skipIf(!hasRelease)(`a node of 0.3 is heard under a name that has both families${needsRelease}`, async () => {
-    const [a, b] = await Promise.all([network.add('10.0.0.1', 'fd00::1'), network.add('10.0.0.2', 'fd00::2')]);
-    network.name({ old: ['fd00::1', '10.0.0.1'], new: ['fd00::2', '10.0.0.2'] });
-    for (const machine of [a, b]) await preferIPv6(machine);
-    start(a, 'a', ['--listen=old', '--join=old,new'], await buildRelease('0.3'));
-    start(b, 'b', ['--listen=new', '--join=old,new']);
-    await untilAllAreAlive(2, '[fd00::1]', '[fd00::2]');
   });
 
   test.skipIf(python === undefined)(

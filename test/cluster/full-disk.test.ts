@@ -20,13 +20,11 @@ import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { Load, print, untilReplicated, verify } from '../support/load.ts';
 import { works } from '../support/probes.ts';
-import { buildRelease, hasRelease } from '../support/released-build.ts';
 
 const DISK_BYTES = 160 * 1024 * 1024;
 /** In memory where there is room for them: filling a disk is much to write. */
 const IMAGES = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 const MOUNT = 'mkdir -p "$1" && mount -o loop "$0" "$1" && shift && exec "$@"';
-const SWAP_COMMAND = 'node=$1 && shift 2 && exec "$node" "$0" "$@"';
 
 const canMount = ((): boolean => {
   const folder = mkdtempSync(join(IMAGES, 'folkmoot-mount-'));
@@ -52,8 +50,6 @@ async function clusterOnSmallDisks(
   flushInterval_ms = 200,
   disk_bytes: readonly number[] = [],
   options: Record<string, number> = {},
-  /** The command of an earlier release, for each node that is to run one. */
-  releases: readonly (string | undefined)[] = [],
 ): Promise<Cluster> {
   const folder = mkdtempSync(join(IMAGES, 'folkmoot-full-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
@@ -61,9 +57,7 @@ async function clusterOnSmallDisks(
     const image = join(folder, `disk-${index + 1}`);
     makeDisk(image, disk_bytes[index]);
     const at = join(folder, `node-${index + 1}`);
-    const release = releases[index];
-    const swap = release === undefined ? [] : ['sh', '-c', SWAP_COMMAND, release];
-    return { ...address, launcher: ['unshare', '-m', 'sh', '-c', MOUNT, image, at, ...swap] };
+    return { ...address, launcher: ['unshare', '-m', 'sh', '-c', MOUNT, image, at] };
   });
   const cluster = await createCalmCluster({
     nodes,
@@ -254,17 +248,10 @@ describe('one full disk of three', () => {
 });
 
 describe('a value that only its leader has room for', () => {
-  test.runIf(canMount && hasRelease).each([
-    ['no node', [false, false, false]],
-    ['the leader', [true, false, false]],
-    ['the followers', [false, true, true]],
-  ])(
-    'does not stand in the way of a deletion, with release 0.5 on %s',
-    async (_, isOld) => {
-      const release = await buildRelease('0.5');
-      const disks = [4 * DISK_BYTES, 64 * 1024 * 1024, 64 * 1024 * 1024];
-      const releases = isOld.map((old) => (old ? release : undefined));
-      const running = await clusterOnSmallDisks(3, 200, disks, { 'hold-cluster-version': 5 }, releases);
+  test.runIf(canMount)(
+    'does not stand in the way of a deletion',
+    async () => {
+      const running = await clusterOnSmallDisks(3, 200, [4 * DISK_BYTES, 64 * 1024 * 1024, 64 * 1024 * 1024]);
       const [roomy] = running.nodes as [ClusterNode];
       await untilReplicated(running);
       const direct = connectRedis({ host: roomy.host, port: roomy.ports.redis }, 60_000);

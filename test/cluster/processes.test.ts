@@ -1,5 +1,5 @@
 /** Machines with several processes (`--processes`), through the real command: what the simulator has no supervisor and no ports for. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -323,18 +323,6 @@ describe('one machine', () => {
     ]).ready();
     const { checklist } = JSON.parse((await folkmoot('doctor', '--json', at(address))).stdout);
     expect(checklist).toContainEqual(expect.objectContaining({ code: 'too-many-processes' }));
-  });
-
-  test('below cluster version 6 it serves with one process, and starts the other when the upgrade is finished', async () => {
-    const data = join(folder, 'held');
-    const held = start(data, '--processes=2', '--hold-cluster-version=5');
-    await held.ready();
-    expect(held.stderr).toContain('one process until the cluster has version 6');
-    expect([await isReady(address), existsSync(join(data, 'processes/2'))]).toEqual([true, false]);
-    await fill(address);
-    await folkmoot('upgrade', 'finish', at(address));
-    await until('both lead', async () => (await leaders()).size === 2);
-    await expectAllKeys(address);
   });
 });
 

@@ -1,6 +1,6 @@
 /** What a node does with more data than its memory keeps: catching up, starting, and giving space back. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
@@ -37,16 +37,6 @@ async function metric({ host, ports }: ClusterNode, name: string): Promise<numbe
   const text = await (await fetch(`http://${host}:${ports.admin}/metrics`)).text();
   return Number(new RegExp(`^folkmoot_${name}\\S* (\\S+)$`, 'm').exec(text)?.[1]);
 }
-
-test.runIf(process.platform === 'linux')(
-  'neither the founder of a new cluster nor a node that joins loads LMDB',
-  () => {
-    for (const { pid } of cluster.nodes) {
-      const addons = readFileSync(`/proc/${pid}/maps`, 'latin1').match(/node_modules\/\S+\.node$/gm);
-      expect(addons?.filter((path) => path.includes('lmdb'))).toEqual([]);
-    }
-  },
-);
 
 test('a node that has missed more than memory holds gets the log, and no snapshot', {
   timeout: TIMEOUT_MS,

@@ -419,8 +419,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     // The keys are in three tablets, of which node-1 does not lead all.
     for (const key of ['a', 'a', 'b', 'c']) await redis.eval('for i = 1, 5000000 do end', 1, key);
     await redis.config('SET', 'slowlog-log-slower-than', 10_000);
-    // The page had this address in release 0.3.
-    await ui.page.evaluate('location.hash = "#/causes"');
+    await ui.page.evaluate('location.hash = "#/diagnostics"');
     await ui.shows('Hot keys', 'Taking the first samples');
     if (sql !== null) await ui.shows('Slow requests', 'SELECT pg_sleep($1)');
     await ui.shows('Slow requests', /"for i = 1, 5000000 do end" 1 a[\d.]+ m?s2\d\d:/);

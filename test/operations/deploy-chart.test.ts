@@ -2,7 +2,6 @@
 
 import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { RELEASES } from '../../scripts/releases/build-commit.js';
 import { folkmoot } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
 import { ALL_VALUES, CHART, output } from '../support/deploy.ts';
@@ -11,7 +10,6 @@ import { hasKubernetes, Kubernetes, NAMESPACE } from '../support/kubernetes.ts';
 import { hasNamespaces, PrivateNetwork } from '../support/private-network.ts';
 import { GATEWAY_POSTGRES_BIN, hasOpenssl, hasPostgres } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
-import { hasRelease, needsRelease } from '../support/released-build.ts';
 
 const hasTools = hasKubernetes && hasNamespaces && hasPostgres && hasOpenssl();
 /** Many looks start curl or psql. */
@@ -162,29 +160,6 @@ describe.skipIf(!hasTools)(`the chart${needs(hasTools, 'root, Kubernetes, helm, 
     await kubernetes.helm('install', 'db', CHART, IMAGE);
     expect(await secrets()).toBe(first);
   });
-
-  // Helm 3 applies on the client's side. Helm 4 does on the server's, where it cannot remove the default of a strategy.
-  test.skipIf(!hasRelease).each(['false', 'true'])(
-    `takes over from that of 0.3, installed with --server-side=%s, and gives way to it${needsRelease}`,
-    async (side) => {
-      const name = `old-${side}`;
-      const strategy = () =>
-        kubernetes.kubectl('get', 'statefulset', name, '--output=jsonpath={.spec.updateStrategy.type}');
-      await output('sh', '-c', `git archive ${RELEASES['0.3']} deploy/helm | tar -xC ${network.folder}`);
-      await kubernetes.helm(
-        'install',
-        name,
-        `${network.folder}/deploy/helm/folkmoot`,
-        IMAGE,
-        TLS,
-        `--server-side=${side}`,
-      );
-      await kubernetes.helm('upgrade', name, CHART, IMAGE, TLS, '--no-hooks', '--server-side=false');
-      expect(await strategy()).toBe('OnDelete');
-      await kubernetes.helm('rollback', name);
-      expect(await strategy()).toBe('RollingUpdate');
-    },
-  );
 });
 
 /** Programs of PostgreSQL whose server does not begin while the file `hold` exists. */

@@ -28,7 +28,7 @@ const PLAIN_BACKUPS = { 'passphrase-file': undefined, keep: undefined };
 const LEDGER = fileURLToPath(new URL('../support/sites/ledger.js', import.meta.url));
 const DOORS = ['redis', 'cql', 'sql'];
 const SITES: Record<number, string> = { 1: 'north', 2: 'east', 3: 'south', 4: 'north', 9: 'elsewhere' };
-const HOLD = { 'hold-cluster-version': 3 };
+const HOLD = { 'hold-cluster-version': 6 };
 const canRun = hasSites && hasPostgres && hasRelease;
 
 const pages = Object.fromEntries(
@@ -37,7 +37,6 @@ const pages = Object.fromEntries(
     new Page(`docs/operations/${name}.md`),
   ]),
 );
-const DOWNGRADE = new Page('docs/details/older-releases.md').under('Going back')[0] as string;
 const listing = (page: string, heading: string, at = 0): string => pages[page]?.under(heading)[at] ?? '';
 
 const nodes = new Map<number, RunningCommand>();
@@ -96,11 +95,6 @@ function untilWhole(machine: number): Promise<void> {
 async function restart(machines: readonly number[], changes: object): Promise<void> {
   for (const machine of machines) nodes.get(machine)?.signal('SIGTERM');
   for (const machine of machines) expect(await nodes.get(machine)?.ended).toMatchObject({ code: 0 });
-  if (shell.script === releases.old) {
-    shell.script = releases.current;
-    for (const machine of machines) await on(machine, DOWNGRADE);
-    shell.script = releases.old;
-  }
   await Promise.all(machines.map(async (machine) => (await start(machine, changes)).ready(WAIT.timeout)));
 }
 
@@ -166,128 +160,131 @@ async function expectWritesOn(machine: number, before_ms = Date.now()): Promise<
   }
 }
 
-describe.skipIf(!canRun)(`the drill${needs(canRun, 'root, /dev/net/tun, Python, PostgreSQL and release 0.3')}`, () => {
-  beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'folkmoot-drill-'));
-    await chmod(folder, 0o755);
-    network = new SiteNetwork();
-    for (const [machine, site] of Object.entries(SITES)) await network.add(`10.0.0.${machine}`, site);
-    await network.link('north', 'east', 20);
-    await network.link('north', 'south', 40);
-    await network.link('east', 'south', 60);
-    shell = new ManualShell(
-      folder,
-      '10.0.0.',
-      portsBy((port) => port.default),
-    );
-    shell.on = (machine) => network.on(`10.0.0.${machine}`);
-    releases = { old: await buildRelease('0.3'), current: shell.script };
-  });
+describe.skipIf(!canRun)(
+  `the drill${needs(canRun, 'root, /dev/net/tun, Python, PostgreSQL and the last release')}`,
+  () => {
+    beforeAll(async () => {
+      folder = await mkdtemp(join(tmpdir(), 'folkmoot-drill-'));
+      await chmod(folder, 0o755);
+      network = new SiteNetwork();
+      for (const [machine, site] of Object.entries(SITES)) await network.add(`10.0.0.${machine}`, site);
+      await network.link('north', 'east', 20);
+      await network.link('north', 'south', 40);
+      await network.link('east', 'south', 60);
+      shell = new ManualShell(
+        folder,
+        '10.0.0.',
+        portsBy((port) => port.default),
+      );
+      shell.on = (machine) => network.on(`10.0.0.${machine}`);
+      releases = { old: await buildRelease(), current: shell.script };
+    });
 
-  afterAll(async () => {
-    await killCommands();
-    network?.close();
-    await rm(folder, { recursive: true, force: true, maxRetries: 15 });
-  });
+    afterAll(async () => {
+      await killCommands();
+      network?.close();
+      await rm(folder, { recursive: true, force: true, maxRetries: 15 });
+    });
 
-  test('forms a cluster of release 0.3, and backs it up', async () => {
-    shell.script = releases.old;
-    await shell.run(listing('production', 'Prepare the machines'));
-    const started = await Promise.all([1, 2, 3].map((machine) => start(machine)));
-    await Promise.all(started.map((node) => node.printed(/waiting/)));
-    await shell.run(listing('production', 'Work from another machine'));
-    await shell.run(listing('production', 'Form the cluster'));
-    await Promise.all(started.map((node) => node.ready(WAIT.timeout)));
-    await untilWhole(1);
-    await untilSealed();
-    await doctorFinds(1);
-    writer = shell.start(`exec '${process.execPath}' '${LEDGER}' write 10.0.0.2 10.0.0.3`, { machine: 2 });
-    await untilWritten();
-  });
+    test('forms a cluster of the last release, and backs it up', async () => {
+      shell.script = releases.old;
+      await shell.run(listing('production', 'Prepare the machines'));
+      const started = await Promise.all([1, 2, 3].map((machine) => start(machine)));
+      await Promise.all(started.map((node) => node.printed(/waiting/)));
+      await shell.run(listing('production', 'Work from another machine'));
+      await shell.run(listing('production', 'Form the cluster'));
+      await Promise.all(started.map((node) => node.ready(WAIT.timeout)));
+      await untilWhole(1);
+      await untilSealed();
+      await doctorFinds(1);
+      writer = shell.start(`exec '${process.execPath}' '${LEDGER}' write 10.0.0.2 10.0.0.3`, { machine: 2 });
+      await untilWritten();
+    });
 
-  test('tries this release, which gets restore points under load, and goes back', async () => {
-    await roll(releases.current, HOLD, () => doctorFinds(1, 'mixed-versions', 'version-held'));
-    await untilSealed();
-    await doctorFinds(2, 'version-held');
-    await roll(releases.old, {});
-    await doctorFinds(3);
-    await expectWritesOn(1);
-  });
+    test('tries this release, which gets restore points under load, and goes back', async () => {
+      await roll(releases.current, HOLD, () => doctorFinds(1, 'mixed-versions', 'version-held'));
+      await untilSealed();
+      await doctorFinds(2, 'version-held');
+      await roll(releases.old, {});
+      await doctorFinds(3);
+      await expectWritesOn(1);
+    });
 
-  test('upgrades again, all at once, and finishes without a restart', async () => {
-    shell.script = releases.current;
-    await restart([1, 2, 3], HOLD);
-    await untilWhole(1);
-    await untilWritten();
-    await shell.run(listing('upgrading', 'Finish'));
-    expect(await statusOn(3)).toMatchObject({ clusterVersion: 7 });
-    await untilSealed();
-    await doctorFinds(3);
-  });
+    test('upgrades again, all at once, and finishes without a restart', async () => {
+      shell.script = releases.current;
+      await restart([1, 2, 3], HOLD);
+      await untilWhole(1);
+      await untilWritten();
+      await shell.run(listing('upgrading', 'Finish'));
+      expect(await statusOn(3)).toMatchObject({ clusterVersion: 7 });
+      await untilSealed();
+      await doctorFinds(3);
+    });
 
-  test('prefers a site, and splits a tablet', async () => {
-    await shell.run(listing('sites', 'Prefer the site of your programs'));
-    await vi.waitFor(async () => expect(await on(1, 'folkmoot status')).toMatch(/^preferred zone north$/m), WAIT);
-    const { tablets } = await statusOn(1);
-    await on(2, `folkmoot tablets split ${tablets[0]?.id}`);
-    await untilWritten();
-    await untilSealed();
-    await doctorFinds(2);
-    expect((await statusOn(2)).tablets).toHaveLength(tablets.length + 1);
-  });
+    test('prefers a site, and splits a tablet', async () => {
+      await shell.run(listing('sites', 'Prefer the site of your programs'));
+      await vi.waitFor(async () => expect(await on(1, 'folkmoot status')).toMatch(/^preferred zone north$/m), WAIT);
+      const { tablets } = await statusOn(1);
+      await on(2, `folkmoot tablets split ${tablets[0]?.id}`);
+      await untilWritten();
+      await untilSealed();
+      await doctorFinds(2);
+      expect((await statusOn(2)).tablets).toHaveLength(tablets.length + 1);
+    });
 
-  test('is told that the backups have vanished, until they are back', async () => {
-    const [target, away] = [shell.localized('/mnt/backups'), join(folder, 'unmounted')];
-    await rename(target, away);
-    await doctorFinds(3, 'backup-history-lost');
-    await rename(away, target);
-    await doctorFinds(3);
-  });
+    test('is told that the backups have vanished, until they are back', async () => {
+      const [target, away] = [shell.localized('/mnt/backups'), join(folder, 'unmounted')];
+      await rename(target, away);
+      await doctorFinds(3, 'backup-history-lost');
+      await rename(away, target);
+      await doctorFinds(3);
+    });
 
-  test('loses a site, which says that it cannot know, while the others go on', async () => {
-    await network.link('north', 'east', null);
-    await network.link('north', 'south', null);
-    await untilWritten();
-    const [alone] = await doctorFinds(1, 'no-majority');
-    expect(`${alone?.problem} ${alone?.cure}`).toMatch(/reaches no majority.*another/s);
-    await untilSealed();
-    await doctorFinds(2, 'node-dead', 'node-majority', 'outside-preferred-zone', 'under-replicated');
-    expect(await shell.run(`${listing('sites', 'When a site is cut off').trim()} || true`, { machine: 2 })).toContain(
-      'db-1',
-    );
-    await expectWritesOn(3);
-  });
+    test('loses a site, which says that it cannot know, while the others go on', async () => {
+      await network.link('north', 'east', null);
+      await network.link('north', 'south', null);
+      await untilWritten();
+      const [alone] = await doctorFinds(1, 'no-majority');
+      expect(`${alone?.problem} ${alone?.cure}`).toMatch(/reaches no majority.*another/s);
+      await untilSealed();
+      await doctorFinds(2, 'node-dead', 'node-majority', 'outside-preferred-zone', 'under-replicated');
+      expect(await shell.run(`${listing('sites', 'When a site is cut off').trim()} || true`, { machine: 2 })).toContain(
+        'db-1',
+      );
+      await expectWritesOn(3);
+    });
 
-  test("replaces that site's machine, as doctor advises", async () => {
-    await destroy(1);
-    await network.link('north', 'east', 20);
-    await network.link('north', 'south', 40);
-    await shell.run(listing('cluster', 'Add a machine'));
-    await (await start(4)).ready(WAIT.timeout);
-    await on(4, 'folkmoot remove db-1');
-    await doctorFinds(4);
-    await expectWritesOn(4);
-  });
+    test("replaces that site's machine, as doctor advises", async () => {
+      await destroy(1);
+      await network.link('north', 'east', 20);
+      await network.link('north', 'south', 40);
+      await shell.run(listing('cluster', 'Add a machine'));
+      await (await start(4)).ready(WAIT.timeout);
+      await on(4, 'folkmoot remove db-1');
+      await doctorFinds(4);
+      await expectWritesOn(4);
+    });
 
-  test('loses everything, and restores elsewhere each write up to the restore point', async () => {
-    await untilWritten();
-    await untilSealed();
-    await destroy(2, 3, 4);
-    writer.killGroup();
-    restorePoint_ms = Date.parse(JSON.parse(await on(9, 'folkmoot backup status /mnt/backups --json')).time);
-    await shell.run('folkmoot cert --dir=certs --hosts=10.0.0.9');
-    const node = await start(9, { join: ['10.0.0.9'], 'backup-to': '/mnt/backups-2' });
-    await node.printed(/waiting/);
-    await on(9, 'folkmoot init --superuser=admin');
-    await node.ready(WAIT.timeout);
-    await on(9, listing('backup', 'Restore everything'));
-    await expectWritesOn(9, restorePoint_ms);
-  });
+    test('loses everything, and restores elsewhere each write up to the restore point', async () => {
+      await untilWritten();
+      await untilSealed();
+      await destroy(2, 3, 4);
+      writer.killGroup();
+      restorePoint_ms = Date.parse(JSON.parse(await on(9, 'folkmoot backup status /mnt/backups --json')).time);
+      await shell.run('folkmoot cert --dir=certs --hosts=10.0.0.9');
+      const node = await start(9, { join: ['10.0.0.9'], 'backup-to': '/mnt/backups-2' });
+      await node.printed(/waiting/);
+      await on(9, 'folkmoot init --superuser=admin');
+      await node.ready(WAIT.timeout);
+      await on(9, listing('backup', 'Restore everything'));
+      await expectWritesOn(9, restorePoint_ms);
+    });
 
-  test('goes on backing up', async () => {
-    await untilSealed('/mnt/backups-2');
-    await doctorFinds(9, 'no-redundancy');
-    await on(9, 'folkmoot backup verify /mnt/backups-2');
-    expect(nodes.get(9)?.stderr).not.toContain('PostgreSQL was upgraded');
-  });
-});
+    test('goes on backing up', async () => {
+      await untilSealed('/mnt/backups-2');
+      await doctorFinds(9, 'no-redundancy');
+      await on(9, 'folkmoot backup verify /mnt/backups-2');
+      expect(nodes.get(9)?.stderr).not.toContain('PostgreSQL was upgraded');
+    });
+  },
+);

@@ -1,5 +1,4 @@
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
@@ -36,37 +35,22 @@ test.skipIf(!hasPostgres)(
   },
 );
 
-test.skipIf(!hasPostgres)(
-  `only a cluster that was formed before version 6 ends idle transactions, also when it is restored${needsPostgres}`,
-  async () => {
-    const backups = await mkdtemp(join(tmpdir(), 'folkmoot-idle-'));
-    onTestFinished(() => rm(backups, { recursive: true, force: true }));
-    const name = 'idle_in_transaction_session_timeout';
-    const start = async (options: object) => {
-      const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on', ...options } });
-      onTestFinished(() => cluster.close());
-      const node = await untilGroup(cluster, 'SQL', isWhole);
-      const run = async (...words: string[]) =>
-        expect(await folkmoot(...words, `--host=${node.host}:${node.ports.admin}`)).toMatchObject({ code: 0 });
-      return { cluster, run, limit: async () => (await runSql(node, `SHOW ${name}`))[0]?.[name] };
-    };
+test.skipIf(!hasPostgres)(`a new cluster ends no idle transaction, unless it is told to${needsPostgres}`, async () => {
+  const name = 'idle_in_transaction_session_timeout';
+  const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' } });
+  onTestFinished(() => cluster.close());
+  const node = await untilGroup(cluster, 'SQL', isWhole);
+  const run = async (...words: string[]) =>
+    expect(await folkmoot(...words, `--host=${node.host}:${node.ports.admin}`)).toMatchObject({ code: 0 });
+  const limit = async () => (await runSql(node, `SHOW ${name}`))[0]?.[name];
 
-    const young = await start({});
-    expect(await young.limit()).toBe('0');
-    await young.run('pg', 'set', name, '1h');
-    await expect.poll(young.limit).toBe('1h');
-    await young.run('pg', 'reset', name);
-    await expect.poll(young.limit).toBe('0');
-    expect((await groupOf(young.cluster)).settings).toEqual({});
-
-    const old = await start({ 'hold-cluster-version': 5 });
-    await old.run('upgrade', 'finish');
-    await old.run('backup', backups, '--max-pause-ms=1000');
-    expect(await old.limit()).toBe('5min');
-    await young.run('restore', backups);
-    await expect.poll(young.limit).toBe('5min');
-  },
-);
+  expect(await limit()).toBe('0');
+  await run('pg', 'set', name, '1h');
+  await expect.poll(limit).toBe('1h');
+  await run('pg', 'reset', name);
+  await expect.poll(limit).toBe('0');
+  expect((await groupOf(cluster)).settings).toEqual({});
+});
 
 test.skipIf(!hasPostgres)(`doctor names the transaction at the head of a queue for locks${needsPostgres}`, async () => {
   const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' } });

@@ -43,7 +43,7 @@ async function keysOf(redis: Redis, release: number): Promise<[string, unknown][
   for (const database of release >= 0.3 ? [3, 0] : [0]) {
     await redis.select(database);
     for (const key of await redis.keys('*'))
-      found.push([`redis ${database} ${key}`, [await redis.pexpiretime(key), await valueOf(redis, key)]]);
+      found.push([`redis ${database} ${key}`, [await redis.pexpiretime(key), await contentOfKey(redis, key)]]);
   }
   for (const name of release >= 0.3 ? REDIS_SETTINGS : [])
     found.push([`redis setting ${name}`, (await redis.config('GET', name)).flat()]);
@@ -62,7 +62,7 @@ async function keysOf(redis: Redis, release: number): Promise<[string, unknown][
   return found;
 }
 
-async function valueOf(redis: Redis, key: string): Promise<unknown> {
+async function contentOfKey(redis: Redis, key: string): Promise<unknown> {
   switch (await redis.type(key)) {
     case 'string':
       return key.endsWith('visitors') ? await redis.pfcount(key) : (await redis.getBuffer(key))?.toString('latin1');

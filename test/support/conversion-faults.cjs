@@ -1,15 +1,12 @@
-// Preloaded into a command of any release. Each variable switches one fault on:
+// Preloaded into a command. Each variable switches one fault on:
 //   KILL_AT_CHANGE=N    the process is killed before its Nth rename or removal in a store, or of node.json
 //   UNREADABLE_LMDB=RE  reads of data.mdb fail with ENOMEM while its folder has a file whose name matches
 //   FREE_BYTES=N        every disk seems to have so much free space
-//   FULL_UNTIL_FREED=1  whole files cannot be written until a file with contents has been removed
-//   WITHOUT_LMDB=1      the package is not installed
-//   NO_SORTED_FILES=1   the first sorted file is never written
 const fs = require('node:fs');
 const Module = require('node:module');
 const { dirname } = require('node:path');
 
-const { KILL_AT_CHANGE, UNREADABLE_LMDB, FREE_BYTES, FULL_UNTIL_FREED, WITHOUT_LMDB, NO_SORTED_FILES } = process.env;
+const { KILL_AT_CHANGE, UNREADABLE_LMDB, FREE_BYTES } = process.env;
 
 function before(holder, name, hook) {
   const original = holder[name];
@@ -44,29 +41,6 @@ if (FREE_BYTES) {
     const counts = await statfs(path);
     return { ...counts, bavail: Math.floor(FREE_BYTES / counts.bsize) };
   };
-}
-
-if (FULL_UNTIL_FREED) {
-  let isFull = true;
-  before(fs.promises, 'unlink', (path) => {
-    if (fs.statSync(path, { throwIfNoEntry: false })?.size > 0) isFull = false;
-  });
-  before(fs, 'writev', () => {
-    if (isFull) throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' });
-  });
-}
-
-if (NO_SORTED_FILES) {
-  const { open } = fs;
-  fs.open = (path, ...rest) => (/\.run$/.test(path) ? undefined : open(path, ...rest));
-}
-
-if (WITHOUT_LMDB) {
-  before(Module, '_load', (name) => {
-    if (name !== 'lmdb') return;
-    process.stderr.write('lmdb was asked for\n');
-    throw Object.assign(new Error("Cannot find module 'lmdb'"), { code: 'MODULE_NOT_FOUND' });
-  });
 }
 
 Module.syncBuiltinESMExports();

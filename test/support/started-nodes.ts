@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeAddress } from '../../src/node/launch/addresses.ts';
-import { folkmoot, killCommands, portFlags, RunningCommand } from './command.ts';
+import { killCommands, portFlags, RunningCommand } from './command.ts';
 
 export class StartedNodes {
   /** The `folkmoot` command of the nodes that are started next; this build when undefined. */
@@ -71,12 +71,6 @@ export class StartedNodes {
     const commands = nodes.map((node) => this.#running[node] as RunningCommand);
     for (const command of commands) command.killGroup();
     await Promise.all(commands.map((command) => command.ended));
-  }
-
-  /** Gives the folder of a stopped node back to the releases that keep LMDB. */
-  async downgrade(node: number): Promise<void> {
-    const { code, stderr } = await folkmoot('downgrade', `--data=${this.dataOf(node)}`);
-    if (code !== 0) throw new Error(`folkmoot downgrade ended with ${code}: ${stderr}`);
   }
 
   async close(): Promise<void> {

@@ -1,11 +1,23 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { silentLogger } from '../../src/base/log.ts';
+import { END } from '../../src/migrations/lmdb/progress.ts';
+import { openStore } from '../../src/node/open-store.ts';
 
 /** Whether the store of a data folder has nothing but sorted files. */
 export function isConverted(dataFolder: string, store = 'store'): boolean {
   const others = readdirSync(join(dataFolder, store)).filter((name) => !/\.(run|edits|reserve|new)$/.test(name));
   return others.join() === 'manifest';
+}
+
+/** All entries of a store that no node has open. One in LMDB is converted first. */
+export async function entriesOf(folder: string): Promise<[string, Buffer][]> {
+  const { store } = await openStore(folder, false, silentLogger);
+  const entries: [string, Buffer][] = [];
+  store.scan('', END, false, (key, value) => entries.push([key, Buffer.from(value)]) > 0);
+  await store.close();
+  return entries;
 }
 
 /** A digest of each file and folder below this one, but for those that last only while a node runs. */
@@ -18,8 +30,7 @@ export function digestsOf(folder: string): Record<string, string> {
   return Object.fromEntries(names.map((name) => [name, digestOf(join(folder, name))]));
 }
 
-type Fault =
-  'KILL_AT_CHANGE' | 'UNREADABLE_LMDB' | 'FREE_BYTES' | 'FULL_UNTIL_FREED' | 'WITHOUT_LMDB' | 'NO_SORTED_FILES';
+type Fault = 'KILL_AT_CHANGE' | 'UNREADABLE_LMDB' | 'FREE_BYTES';
 
 /** The environment of a command with these faults (conversion-faults.cjs). */
 export function withFaults(faults: Partial<Record<Fault, string | number>>): Record<string, string> {

@@ -41,13 +41,13 @@ let release: string;
 /** A restore point that this build has made while the version was held. */
 let heldSeal: { time_ms: number; steps: number };
 
-test('by default no version is held, and 3 to 6 can be', () => {
+test('by default no version is held, and the holds of earlier upgrades are still accepted', () => {
   expect(OPTIONS['hold-cluster-version']).toMatchObject({ default: NEWEST_VERSION, min: 3, max: NEWEST_VERSION });
 });
 
 describe.skipIf(!hasRelease)(`a cluster of 0.6${needsRelease}`, () => {
   beforeAll(async () => {
-    release = await buildRelease('0.6');
+    release = await buildRelease();
     await formCluster(release);
   });
 

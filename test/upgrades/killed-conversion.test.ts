@@ -1,113 +1,53 @@
-/**
- * A start that converts, and a downgrade, are killed before each change that they make to a folder with a store and spare replicas.
- * Whatever is left, each older release refuses without a trace or opens with all data, and this build goes on in either direction.
- */
+/** The start of a sample's node is killed before each change that its conversion makes to the folder. The next start loses nothing. */
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
-import { silentLogger } from '../../src/base/log.ts';
-import { END } from '../../src/migrations/lmdb/progress.ts';
-import { openStore } from '../../src/node/open-store.ts';
-import { LoneNode } from '../support/lone-node.ts';
-import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
-import { digestsOf, isConverted, withFaults } from '../support/store-files.ts';
+import { expect, test } from 'vitest';
+import { unpackSample } from '../support/cluster-sample.ts';
+import { entriesOf, withFaults } from '../support/store-files.ts';
 
-const HELD = { flags: ['--hold-cluster-version=3'] };
-const LONG = { timeout: 900_000 };
-const RECOVER = ['recover', '1', '--force', '--dry-run'];
-const REFUSAL = { code: 1, stderr: expect.stringContaining('upgraded to a newer Folkmoot') };
+const IN_LMDB = ['0.1', '0.2', '0.3', '0.4', '0.5-migrating'];
+const STORES = ['store', 'store.spare'];
+/** The first whose release knows sorted files. */
+const CLOSED_VERSION = 5;
 
 function copy(from: string, to: string): void {
   rmSync(to, { recursive: true, force: true });
-  cpSync(from, to, { recursive: true, filter: (path) => !/process\.lock/.test(path) });
+  cpSync(from, to, { recursive: true, filter: (path) => !/\/(process\.lock|postgres)/.test(path) });
 }
 
-/** Before it reads `node.json`, release 0.5 tries the disk with this piece of reserve, and so removes one that a kill has left. */
-function withoutProbe(data: string): unknown {
-  return { ...digestsOf(data), 'store/0-1048576.reserve': undefined };
+/** As the next start would find them. */
+async function convertedStores(data: string): Promise<string[]> {
+  const stores = await Promise.all(STORES.map((store) => entriesOf(join(data, store))));
+  return stores.map((entries) => entries.map(([key, value]) => key + value.latin1Slice()).join());
 }
 
-/** Read from a copy, which that converts. */
-async function spareEntries({ data }: LoneNode): Promise<string[]> {
-  copy(join(data, 'store.spare'), `${data}.spare`);
-  const { store } = await openStore(`${data}.spare`, false, silentLogger);
-  const entries: string[] = [];
-  store.scan('', END, false, (key, value) => entries.push(key + value.latin1Slice()) > 0);
-  await store.close();
-  return entries;
-}
-
-async function nodeOfOldRelease() {
-  const node = await LoneNode.make();
-  await node.serve({ script: await buildRelease('0.3') }, () => node.write(0, 200, 3_000));
-  copy(join(node.data, 'store'), join(node.data, 'store.spare'));
-  return { node, spares: await spareEntries(node) };
-}
-
-/** Resolves with whether the older releases refuse the folder. */
-async function checkWhatIsLeft(node: LoneNode, spares: readonly string[]): Promise<boolean> {
-  const { data } = node;
-  const left = `${data}.left`;
-  copy(data, left);
-  const isClosed = JSON.parse(readFileSync(join(data, 'node.json'), 'utf8')).version !== 3;
-  for (const release of ['0.3', '0.4', '0.5'] as const) {
-    const script = await buildRelease(release);
-    if (isClosed) {
-      expect(await node.offline(RECOVER, { script })).toMatchObject(REFUSAL);
-      expect(await node.start({ script }).ended).toMatchObject(REFUSAL);
-      expect(withoutProbe(data)).toEqual(withoutProbe(left));
-    } else {
-      expect(await node.offline(RECOVER, { script })).toMatchObject({ code: 0 });
-      await node.serve({ script });
-      copy(left, data);
-    }
+test.each(IN_LMDB)('the folder of %s', { timeout: 900_000 }, async (name) => {
+  const { nodes, members } = await unpackSample(name, '--postgres=off');
+  const data = nodes.dataOf(2);
+  const original = `${data}.original`;
+  copy(join(data, 'store'), join(data, 'store.spare'));
+  copy(data, original);
+  const expected = await convertedStores(data);
+  let kills = 0;
+  for (;;) {
+    copy(original, data);
+    nodes.env = withFaults({ KILL_AT_CHANGE: kills + 1 });
+    const start = nodes.start(2, members[2], members);
+    const converted = start.printed(/in sorted files now.*store\.spare/).then(
+      () => true,
+      () => false,
+    );
+    const isDone = await Promise.race([converted, start.ended.then(() => false)]);
+    await nodes.kill(2);
+    if (isDone) break;
+    kills += 1;
+    // A release before 0.5 would take sorted files for an empty store.
+    if (readdirSync(join(data, 'store')).includes('manifest'))
+      expect(JSON.parse(readFileSync(join(data, 'node.json'), 'utf8')).version).toBeGreaterThanOrEqual(CLOSED_VERSION);
+    expect(
+      (await convertedStores(data)).map((entries, at) => entries === expected[at]),
+      `kill ${kills}`,
+    ).toEqual([true, true]);
   }
-  await node.serve(HELD);
-  expect([isConverted(data), isConverted(data, 'store.spare')]).toEqual([true, true]);
-  expect(await spareEntries(node)).toEqual(spares);
-
-  copy(left, data);
-  expect(await node.offline(['downgrade'])).toMatchObject({ code: 0 });
-  for (const store of ['store', 'store.spare'])
-    expect(readdirSync(join(data, store)).filter((name) => /manifest|\.run$/.test(name))).toEqual([]);
-  await node.serve({ script: await buildRelease('0.3') });
-  expect(await spareEntries(node)).toEqual(spares);
-  return isClosed;
-}
-
-describe.skipIf(!hasRelease)(`older releases and this build lose nothing${needsRelease}`, () => {
-  test('when a start is killed at any point of its conversion', LONG, async () => {
-    const { node, spares } = await nodeOfOldRelease();
-    const original = `${node.data}.original`;
-    copy(node.data, original);
-    const closed: boolean[] = [];
-    for (let isDone = false; !isDone;) {
-      copy(original, node.data);
-      const env = withFaults({ KILL_AT_CHANGE: closed.length + 1 });
-      const killed = node.start({ ...HELD, env });
-      await Promise.race([killed.ended, killed.ready().catch(() => undefined)]);
-      killed.killGroup();
-      isDone = /in sorted files now.*store\.spare/.test((await killed.ended).stderr);
-      closed.push(await checkWhatIsLeft(node, spares));
-    }
-    expect(closed.join()).toMatch(/^false,false(,true){10,}$/);
-  });
-
-  test('when a downgrade is killed at any point', LONG, async () => {
-    const { node, spares } = await nodeOfOldRelease();
-    await node.serve(HELD, async () => {
-      await node.write(100, 300, 100);
-      await node.write(50, 150, null);
-    });
-    const original = `${node.data}.original`;
-    copy(node.data, original);
-    const closed: boolean[] = [];
-    for (let isDone = false; !isDone;) {
-      copy(original, node.data);
-      const env = withFaults({ KILL_AT_CHANGE: closed.length + 1 });
-      isDone = (await node.offline(['downgrade'], { env })).signal === null;
-      closed.push(await checkWhatIsLeft(node, spares));
-    }
-    expect(closed.join()).toMatch(/^(true,){10,}false$/);
-  });
+  expect(kills).toBeGreaterThan(8);
 });

@@ -89,7 +89,7 @@ describe('slow copies', () => {
   });
 
   test.skipIf(!hasRelease)(
-    `moves that 0.3 has begun are finished after an upgrade${needsRelease}`,
+    `moves that 0.6 has begun are finished after an upgrade${needsRelease}`,
     { timeout: 5 * DEADLINE_MS },
     async () => {
       const nodes = await StartedNodes.make(
@@ -107,25 +107,11 @@ describe('slow copies', () => {
         nodes.start(node, addresses[node] as NodeAddress, members, ...flags).ready(DEADLINE_MS);
       const slowly = '--snapshot-bytes-per-second=1mb';
       const status = () => adminOf(first).status();
-      nodes.script = await buildRelease('0.3');
+      nodes.script = await buildRelease();
       await Promise.all(members.map((_, node) => start(node, slowly)));
       await write(first, SLOW_BYTES);
       await start(3, slowly);
       await expect.poll(async () => moving(await status()).length, POLL).toBeGreaterThan(0);
-
-      const changes = [
-        ['remove', 'node-4'],
-        ['drain', 'node-1'],
-        ['replication-factor', '1'],
-      ];
-      for (const result of await Promise.all(changes.map((args) => command(first, ...args, '--dry-run'))))
-        expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('a release without dry runs') });
-      const untouched = await status();
-      expect([
-        untouched.replicationFactor,
-        untouched.nodes.filter(({ leaving, drained }) => leaving || drained),
-      ]).toEqual([3, []]);
-      expect(moving(untouched)).not.toEqual([]);
 
       nodes.script = undefined;
       for (const node of [3, 0, 1, 2]) {

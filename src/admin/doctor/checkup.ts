@@ -2,7 +2,7 @@
 import type { Obstacle } from '../../base/obstacles.ts';
 import type { BackupHealth } from '../../cluster/backup/backup-health.ts';
 import type { NodeId, Slot } from '../../cluster/view.ts';
-import type { ClusterStatus, StoreMigration } from '../cluster-status.ts';
+import type { ClusterStatus } from '../cluster-status.ts';
 import type { WaitReport } from '../plan-report.ts';
 
 /** The cluster as one node has gathered it. That needs no quorum. */
@@ -14,8 +14,6 @@ export interface Checkup {
   readonly vitals: readonly NodeVitals[];
   /** The nodes that were alive and have not answered. */
   readonly silent?: readonly NodeId[];
-  /** The nodes that were not asked, since their release has no vitals. */
-  readonly tooOld?: readonly NodeId[];
   /** The console does not wait for all answers, and then has none of them. */
   readonly isPending?: boolean;
   /** The newest restore point of a backup; null before the first. */
@@ -80,8 +78,6 @@ export interface NodeVitals {
   readonly load: { readonly requests: number; readonly topSlot: Slot; readonly topRequests: number };
   /** To nodes that it reaches over TCP. Left out before 0.4. */
   readonly unsentHeartbeats?: readonly UnsentHeartbeat[] | undefined;
-  /** While a node of release 0.5 migrates its store to sorted files. */
-  readonly migration?: StoreMigration | undefined;
   /** Left out before 0.5. */
   readonly setup?: NodeSetup | undefined;
 }
@@ -150,8 +146,6 @@ export type FindingCode =
   | 'certificate-expiry'
   | 'mixed-versions'
   | 'version-held'
-  | 'upgrade-lacks-room'
-  | 'store-migrating'
   | 'postgres-unavailable'
   | 'postgres-standby'
   | 'postgres-copied-again'

@@ -56,8 +56,8 @@ export function* tabletFindings({ status: { nodes, tablets, underReplicated } }:
   }
 }
 
-export function* hotSlotFindings({ status, vitals, silent = [], tooOld = [] }: Checkup): Iterable<Finding> {
-  if (silent.length + tooOld.length > 0) return;
+export function* hotSlotFindings({ status, vitals, silent = [] }: Checkup): Iterable<Finding> {
+  if (silent.length > 0) return;
   const total = vitals.reduce((sum, { load }) => sum + load.requests, 0);
   for (const { node, load } of status.nodes.length > 1 ? vitals : []) {
     if (load.topRequests < HOT_REQUESTS_MIN || load.topRequests < total * HOT_SHARE_MIN) continue;

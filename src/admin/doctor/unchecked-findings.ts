@@ -1,10 +1,9 @@
 /** Findings about the nodes whose vitals are missing, and why they are. */
-import { listed } from '../../base/listed.ts';
 import type { Checkup, Finding } from './checkup.ts';
 
 const NOT_CHECKED = 'disk, clock, certificate and load were not checked.';
 
-export function* uncheckedFindings({ status, silent = [], tooOld = [], isPending }: Checkup): Iterable<Finding> {
+export function* uncheckedFindings({ status, silent = [], isPending }: Checkup): Iterable<Finding> {
   const living = status.nodes.filter(({ alive }) => alive);
   if (isPending) {
     yield {
@@ -23,16 +22,6 @@ export function* uncheckedFindings({ status, silent = [], tooOld = [], isPending
       problem: `${name} is alive, but has not answered in time`,
       effect: `Its ${NOT_CHECKED}`,
       cure: 'Try again. If it lasts, run "folkmoot doctor" on that node, and look there for a long script or a lack of CPU.',
-    };
-  }
-  const older = living.filter(({ id }) => tooOld.includes(id)).map(({ name }) => name);
-  if (older.length > 0) {
-    yield {
-      code: 'node-unchecked',
-      severity: 'advice',
-      problem: `the release on ${listed(older)} is too old for some checks`,
-      effect: `The ${NOT_CHECKED}`,
-      cure: 'Upgrade to Folkmoot 0.3 or newer.',
     };
   }
 }

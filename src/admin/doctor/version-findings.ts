@@ -1,7 +1,6 @@
 /** Findings about an upgrade that is under way or held. */
 import { listed } from '../../base/listed.ts';
-import { lackOfRoom, MAKE_ROOM_TO_MIGRATE, releaseOf } from '../../cluster/cluster-version.ts';
-import type { StoreMigration } from '../cluster-status.ts';
+import { releaseOf } from '../../cluster/cluster-version.ts';
 import type { Checkup, Finding } from './checkup.ts';
 
 export function* versionFindings(checkup: Checkup): Iterable<Finding> {
@@ -26,34 +25,6 @@ export function* versionFindings(checkup: Checkup): Iterable<Finding> {
       cure: 'When all nodes run the new release, run "folkmoot upgrade finish". After that there is no way back.',
     };
   }
-  yield* migrationFindings(checkup);
-}
-
-function* migrationFindings({ status, vitals }: Checkup): Iterable<Finding> {
-  if (status.upgradeLacksRoom !== undefined) {
-    yield {
-      code: 'upgrade-lacks-room',
-      severity: 'warning',
-      problem: lackOfRoom(status.upgradeLacksRoom),
-      effect: 'The upgrade cannot finish, so new features stay off.',
-      cure: MAKE_ROOM_TO_MIGRATE,
-    };
-  }
-  for (const { node, migration } of vitals) {
-    if (migration === undefined) continue;
-    const isWaiting = migration.problem !== undefined;
-    yield {
-      code: 'store-migrating',
-      severity: isWaiting ? 'warning' : 'advice',
-      problem: migrationText(status.nodes.find(({ id }) => id === node)?.name ?? `node ${node}`, migration),
-      effect: 'Until that is done the node is slower, and keeps its old file beside the new ones.',
-      cure: isWaiting ? `If the disk is the cause: ${MAKE_ROOM_TO_MIGRATE} It goes on by itself.` : 'Wait.',
-    };
-  }
-}
-
-export function migrationText(name: string, { percent, problem }: StoreMigration): string {
-  return `${name} is migrating its store: ${percent} % done${problem === undefined ? '' : `; it waits, as ${problem}`}`;
 }
 
 /** A node that cannot be reached holds up an upgrade, but says nothing against a hold. */

@@ -126,7 +126,7 @@ export const CLUSTER_OPTIONS = {
     max: 7,
     placeholder: 'N',
     description:
-      'During an upgrade, keep the cluster version at N until you run `folkmoot upgrade finish`; a value below the version of the cluster is ignored. While the version is 6, the nodes can return to release 0.6, and likewise for 5, 4 and 3. Use the same value on all nodes.',
+      'During an upgrade, keep the cluster version at N until you run `folkmoot upgrade finish`. While the version is 6, the nodes can return to release 0.6. A value below the version of the cluster is ignored. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },

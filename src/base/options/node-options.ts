@@ -22,7 +22,7 @@ export const NODE_OPTIONS = {
     placeholder: 'DIR',
     description:
       'The data directory. `start` requires it. Without it, `up` uses a temporary directory and removes it on exit.',
-    commands: [...LOCAL, 'clone', 'recover', 'downgrade'],
+    commands: [...LOCAL, 'clone', 'recover'],
     reloadable: false,
   },
   name: {

@@ -15,7 +15,6 @@ export type CommandName =
   | 'replication-factor'
   | 'prefer-zone'
   | 'upgrade'
-  | 'downgrade'
   | 'clone'
   | 'recover'
   | 'pg'

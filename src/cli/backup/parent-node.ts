@@ -10,7 +10,7 @@ export interface ParentNode {
   readonly leadsMetadata: boolean;
   readonly adminPort: number;
   status(): { readonly clusterId: string };
-  backupRequest(name: string, message: Buffer): Promise<Buffer>;
+  readonly admin: { backupRequest(name: string, message: Buffer): Promise<Buffer> };
 }
 
 /** The child logs in by the token of this node's admin port. */
@@ -25,7 +25,7 @@ export function askerOf(node: ParentNode): Asker {
   return {
     async ask<Result>(name: string, args: unknown, { leaderOf }: AskOptions = {}) {
       clusterId ||= node.status().clusterId;
-      const reply = await node.backupRequest(
+      const reply = await node.admin.backupRequest(
         name,
         encodeMessage({ leaderOf, args, clusterId } satisfies CommandRequest),
       );

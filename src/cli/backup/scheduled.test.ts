@@ -20,7 +20,7 @@ test('a command that is not the writer of the target promises no full backup', a
   onTestFinished(() => backup.stop());
   const cluster = {
     status: () => ({ clusterId: 'one' }),
-    backupRequest: () => Promise.reject(new Error('no cluster')),
+    admin: { backupRequest: () => Promise.reject(new Error('no cluster')) },
   };
   backup.start({ ...cluster, leadsMetadata: true, adminPort: (silent.address() as AddressInfo).port });
   await expect.poll(() => logger.info, { timeout: 20_000 }).toHaveBeenCalled();

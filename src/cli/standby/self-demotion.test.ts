@@ -21,7 +21,7 @@ function replacedCluster(record: StandbyRecord = FIRST_PRIMARY) {
   const backupRequest = async (name: string, message: Buffer): Promise<Buffer> =>
     encodeMessage({ result: (await answers[name]?.(decodeMessage<{ args: never }>(message).head.args)) ?? '' });
   const look = (isWanted: boolean): Promise<void> => {
-    const node = { leadsMetadata: true, adminPort: 0, status: () => ({ clusterId: 'east' }), backupRequest };
+    const node = { leadsMetadata: true, adminPort: 0, status: () => ({ clusterId: 'east' }), admin: { backupRequest } };
     const demotion = new SelfDemotion(node, isWanted, { warn: vi.fn() } as unknown as Logger);
     onTestFinished(() => demotion.stop());
     return demotion.poll();

@@ -3,19 +3,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError, FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { MachineProcess } from '../../node/machine/supervisor-link.ts';
-import type { Node } from '../../node/node.ts';
+import type { NodeLife } from '../../node/node-life.ts';
 
 const ASK_AGAIN_MS = 2_000;
 
 /** Returns at once. */
-export function serveSupervisor(node: Node, { link, place }: MachineProcess, logger: Logger): void {
+export function serveSupervisor(node: NodeLife, { link, place }: MachineProcess, logger: Logger): void {
   link.answerer = {
     probe: () => {
       const { ok, reasons } = node.healthy();
       // The machine serves on without a process that leaves.
       return { notReady: isLeaving(node) ? [] : node.whyNodeIsNotReady(), unhealthy: ok ? [] : reasons };
     },
-    metrics: () => node.metricsText(),
+    metrics: () => node.admin.metricsText(),
     members: () => (isLeaving(node) ? [] : node.status().nodes.map(({ id }) => id)),
   };
   void node.whenRemoved().then(() => link.tell({ type: 'removed' }));
@@ -32,12 +32,12 @@ export function asErrorOfProcess(cause: unknown): never {
 }
 
 /** The cluster may refuse for a time, as when a tablet has no majority or no other process has room. */
-async function leave(node: Node, logger: Logger): Promise<void> {
+async function leave(node: NodeLife, logger: Logger): Promise<void> {
   let lastRefusal = '';
   for (; !isLeaving(node); await sleep(ASK_AGAIN_MS)) {
     if (!node.ready()) continue;
     try {
-      await node.removeNode(node.status().self);
+      await node.admin.removeNode(node.status().self);
       logger.info({}, 'this process is no longer wanted, and gives its replicas away');
       return;
     } catch (error) {
@@ -49,7 +49,7 @@ async function leave(node: Node, logger: Logger): Promise<void> {
   }
 }
 
-function isLeaving(node: Node): boolean {
+function isLeaving(node: NodeLife): boolean {
   const { self, nodes } = node.status();
   return nodes.some(({ id, leaving }) => id === self && leaving);
 }

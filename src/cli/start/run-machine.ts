@@ -7,6 +7,8 @@ import { type ParentOrder, report } from '../../node/launch/supervision.ts';
 import type { RootLogger } from '../../node/logger.ts';
 import { finishDiscards, processesFolder, processFolder, storedProcesses } from '../../node/machine/process-folders.ts';
 import { Supervisor } from '../../node/machine/supervisor.ts';
+import { checkOlderFolder } from '../../node/older-folder.ts';
+import { nodeOptionsFrom } from '../../node/options.ts';
 import { RealDisk } from '../../node/real-disk.ts';
 import type { CommandContext } from '../command.ts';
 
@@ -25,6 +27,7 @@ export interface MachineRun extends StartRun {
 }
 
 export async function runMachine({ context, dataFolder, wanted, logger, told, onReload }: MachineRun): Promise<void> {
+  await checkOlderFolder(nodeOptionsFrom(context.options, dataFolder, logger));
   const lock = await lockProcesses(dataFolder);
   try {
     const unusable = await finishDiscards(dataFolder, logger);

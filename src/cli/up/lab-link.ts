@@ -4,10 +4,10 @@ import { machinesOf } from '../../admin/machine-status.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { LabLink } from '../../console-api/console-node.ts';
 import { type ParentOrder, type ReportedError, report } from '../../node/launch/supervision.ts';
-import type { Node } from '../../node/node.ts';
+import type { NodeLife } from '../../node/node-life.ts';
 
 /** Only for a node that listens on loopback. Nothing is offered unless the parent says so. */
-export function followLabOrders(node: Node): void {
+export function followLabOrders(node: NodeLife): void {
   const waiting = new Map<number, (reply: Lab | ReportedError) => void>();
   let lastId = 0;
   const link: LabLink = (request) =>
@@ -19,11 +19,11 @@ export function followLabOrders(node: Node): void {
       void report({ type: 'lab-request', id, request });
     });
   process.on('message', (order: ParentOrder) => {
-    if (order.type === 'offer-lab') node.console.offerLab(link);
+    if (order.type === 'offer-lab') node.admin.console.offerLab(link);
     else if (order.type === 'block') {
       const machines = machinesOf(node.status().nodes).filter(({ name }) => order.nodes.includes(name));
       const blocked = machines.flatMap(({ processes }) => processes);
-      node.block(
+      node.admin.block(
         blocked.map(({ id }) => id),
         [],
       );

@@ -10,8 +10,8 @@ test('a node that wants to join a cluster below the version floor learns why it 
   const clock = new ManualClock();
   const network = new MemoryNetwork(clock);
   const seed = { host: '127.0.0.2', port: 7071 };
-  // What releases 0.1 and 0.2 answer.
-  const reason = 'no common protocol version: offered 3 to 5';
+  // What releases before 0.6 answer.
+  const reason = 'no common protocol version: offered 6 to 7';
   await network.listen(seed.host, seed.port, (connection) => {
     connection.onData = () =>
       connection.write(encodeAnswer({ verdict: Verdict.version, version: 0, node: 1, epoch: 1, reason }));
@@ -20,5 +20,5 @@ test('a node that wants to join a cluster below the version floor learns why it 
   const options = { logger: silentLogger, calls: { serve: () => undefined } } as unknown as AdministrationOptions;
   const answer = new Administration(options).ask(transport, seed, { type: 'join' } as ClusterRequest);
   clock.advance(100);
-  expect((await answer)?.error).toMatch(/the release on 127\.0\.0\.2 cannot run beside 0\.\d+: upgrade the nodes/);
+  expect((await answer)?.error).toMatch(/the release on 127\.0\.0\.2 cannot run beside 0\.\d+: finish the upgrade/);
 });

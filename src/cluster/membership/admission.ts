@@ -1,6 +1,6 @@
 /** Whether a process that asks to join is taken in, and as which node: a pure function of the metadata. */
 import { shellLine } from '../../base/shell-line.ts';
-import { ClusterVersion, FIRST_VERSION, tooOldFor } from '../cluster-version.ts';
+import { FIRST_VERSION, tooOldFor } from '../cluster-version.ts';
 import type { Sibling } from '../machines.ts';
 import type { ClusterRecord, Metadata, NodeRecord } from '../metadata/metadata.ts';
 import type { JoinRequest } from './cluster-messages.ts';
@@ -13,12 +13,12 @@ export function admit(state: Metadata, cluster: ClusterRecord, request: JoinRequ
   const nodes = [...state.nodes.values()];
   const own = nodes.find((known) => known.token === token);
   if (own !== undefined) return own;
-  if (sibling !== undefined) refuseStraySibling(state, version, sibling);
+  if (sibling !== undefined) refuseStraySibling(state, sibling);
   for (const known of nodes) refuseDouble(known, request);
   const place = cluster.initialMembers.findIndex((member) => member.host === host && member.port === ports.peer);
   // An id is given out once: that of a removed node stays taken.
   const isFree = place >= 0 && sibling === undefined && !state.nodes.has(place + 1) && !state.removed.has(place + 1);
-  const isAwaited = state.tablets.size === 0 && version >= ClusterVersion.v0_6;
+  const isAwaited = state.tablets.size === 0;
   return {
     id: isFree ? place + 1 : cluster.nextNode,
     redisId,
@@ -43,12 +43,7 @@ function refuseDouble(known: NodeRecord, { name, host, ports }: JoinRequest): vo
     throw new Error(`the name ${name} is taken by node ${known.id}: give this node another one by --name`);
 }
 
-function refuseStraySibling({ nodes }: Metadata, version: number, { machine, number }: Sibling): void {
-  if (version < ClusterVersion.v0_6) {
-    throw new Error(
-      `a machine can have only one process while the cluster version is ${version}: upgrade all nodes, and end a hold with "folkmoot upgrade finish"`,
-    );
-  }
+function refuseStraySibling({ nodes }: Metadata, { machine, number }: Sibling): void {
   const first = nodes.get(machine);
   if (first === undefined)
     throw new Error(`node ${machine} is no member of this cluster: start this machine with an empty data folder`);

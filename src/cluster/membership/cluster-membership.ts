@@ -180,7 +180,7 @@ export class ClusterMembership {
   async establish(): Promise<void> {
     const { node, peers } = this.#options;
     const { options, identity } = node;
-    peers.transport.requireVersion(this.version.current);
+    peers.transport.requireVersion(this.version.requiredOfPeers);
     await this.#secrets.begin(identity.current);
     node.self = { ...node.self, token: identity.current.token };
     await this.copies.checkIdentity(this.addresses.others());
@@ -204,7 +204,7 @@ export class ClusterMembership {
     const { node, peers, metadata } = this.#options;
     if (state.nodes.size > 0) this.links.connect(this.addresses.listed());
     node.identity.rememberMembers(this.addresses.seeds(), metadata.voters, this.version.current);
-    peers.transport.requireVersion(this.version.current);
+    peers.transport.requireVersion(this.version.requiredOfPeers);
     if (state.cluster !== null) node.identity.forgetFirstAccess();
     this.#removal.metadataChanged(state);
   }

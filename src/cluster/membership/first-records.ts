@@ -2,7 +2,7 @@
 import type { Logger } from '../../base/log.ts';
 import { ACCESS_SECTION, putInitialAccess } from '../access/access-records.ts';
 import { TransactionRecords } from '../catalog/catalog-store.ts';
-import { ClusterVersion, NEWEST_VERSION } from '../cluster-version.ts';
+import { NEWEST_VERSION } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { FIRST_NODE, METADATA_TABLET, putCluster, putNode } from '../metadata/metadata.ts';
 import { defaultTabletCount } from '../placement/spread.ts';
@@ -28,7 +28,6 @@ export class FirstRecords {
     const { join, replicationFactor, tablets, heldVersion = NEWEST_VERSION } = this.#options;
     // The node may have been started with a hold only after it had formed the cluster, and made its store.
     const version = Math.max(heldVersion, clusterVersion);
-    const processes = version >= ClusterVersion.v0_6 ? self.processes : undefined;
     const initialNodes = Math.max(1, join.length);
     this.#metadata
       .write((transaction, state) => {
@@ -44,7 +43,7 @@ export class FirstRecords {
           version,
           formedVersion: version,
         });
-        putNode(transaction, { id: FIRST_NODE, ...self, processes });
+        putNode(transaction, { id: FIRST_NODE, ...self });
         if (access === undefined) return;
         const records = new TransactionRecords(transaction, ACCESS_SECTION);
         putInitialAccess(records, access);

@@ -59,7 +59,8 @@ export interface Identity {
   readonly clusterVersion?: number;
   /**
    * Below cluster version 5: the folder may hold sorted files. Releases before 0.5 would take it for empty, and 0.5 would hand it on to
-   * them. So the file has version 6, which they all refuse, and the cluster version in a field of its own.
+   * them. So the file has version 6, which they all refuse, and the cluster version in a field of its own. Release 0.6 reads that form, so
+   * its `downgrade` can still take the folder back.
    */
   readonly hasSortedFiles?: boolean;
 }

@@ -1,7 +1,7 @@
 /**
  * `folkmoot upgrade finish`: raises the cluster version past every hold, in three steps.
  *
- *  1. Every member answers now, as a node of this release, and below version 5 with the room to migrate its store. Otherwise nothing is changed.
+ *  1. Every member answers now, as a node of this release. Otherwise nothing is changed.
  *  2. The metadata leader checks the same within the transaction that raises the version.
  *  3. Every member confirms that it has applied the version and stored it in `node.json`.
  *
@@ -12,14 +12,13 @@ import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { listed } from '../../base/listed.ts';
 import { count, flag } from '../../base/shape.ts';
-import { ClusterVersion, lackOfRoom, MAKE_ROOM_TO_MIGRATE, NEWEST_VERSION, releaseOf } from '../cluster-version.ts';
+import { ClusterVersion, NEWEST_VERSION, releaseOf } from '../cluster-version.ts';
 import { delay, type MetadataGroup } from '../metadata/group.ts';
 import type { NodeRecord } from '../metadata/metadata.ts';
 import type { Procedure, Rpc } from '../transport/rpc.ts';
 import type { NodeId } from '../view.ts';
 import type { IdentityKeeper } from './identity-keeper.ts';
-import { lackingRoom, MIGRATION_ROOM, type MigrationRoom } from './migration-room.ts';
-import type { VersionWatch } from './version-watch.ts';
+import { HELD_VERSION, type VersionWatch } from './version-watch.ts';
 
 const ASK_TIMEOUT_MS = 2_000;
 const RAISE_TIMEOUT_MS = 3_000;
@@ -29,13 +28,13 @@ const RETRY_MS = 50;
 /** Asks for the version that the caller speaks. Answers with the cluster version afterwards. */
 const RAISE: Procedure<boolean, number> = {
   name: 'version.raise',
-  since: ClusterVersion.v0_4,
+  since: ClusterVersion.v0_6,
   argument: flag,
   result: count,
 };
 const CONFIRM: Procedure<number, boolean> = {
   name: 'version.confirm',
-  since: ClusterVersion.v0_4,
+  since: ClusterVersion.v0_6,
   argument: count,
   result: flag,
 };
@@ -96,16 +95,10 @@ export class UpgradeFinish {
 
   async #refuseUnlessAllAnswer(): Promise<void> {
     const { rpc, version } = this.#options;
-    const rooms: (MigrationRoom & { name: string })[] = [];
-    const silent = await this.#silentMembers(async ({ id, name }) => {
-      if (version.spokenBy(id) < NEWEST_VERSION) return null;
-      const room = await rpc.call(id, MIGRATION_ROOM, true, ASK_TIMEOUT_MS);
-      if (room !== null) rooms.push({ ...room, name });
-      return room;
-    });
-    const lacking = version.isBeforeMigration ? lackingRoom(rooms) : [];
-    if (silent.length === 0 && lacking.length === 0) return;
-    if (silent.length === 0) throw notFinished(lackOfRoom(lacking), MAKE_ROOM_TO_MIGRATE);
+    const silent = await this.#silentMembers(async ({ id }) =>
+      version.spokenBy(id) < NEWEST_VERSION ? null : await rpc.call(id, HELD_VERSION, true, ASK_TIMEOUT_MS),
+    );
+    if (silent.length === 0) return;
     const causes = silent.map(({ id, name }) => {
       const spoken = version.spokenBy(id);
       const isOlder = spoken > 0 && spoken < NEWEST_VERSION;
@@ -149,9 +142,7 @@ export class UpgradeFinish {
   }
 }
 
-function notFinished(
-  cause: string,
-  cure = `Run Folkmoot ${releaseOf(NEWEST_VERSION)} on every node, or remove those that are lost, and try again.`,
-): FolkmootError {
+function notFinished(cause: string): FolkmootError {
+  const cure = `Run Folkmoot ${releaseOf(NEWEST_VERSION)} on every node, or remove those that are lost, and try again.`;
   return new FolkmootError('CONFLICT', `the upgrade cannot be finished: ${cause}`, `Nothing was changed. ${cure}`);
 }

@@ -2,31 +2,26 @@
  * Raises the cluster version, on the metadata leader, once every member is connected, speaks a newer one and does not hold
  * the version. What a member ran or held in an earlier life does not count: it may have been rolled back since.
  * A hold below the cluster's version is left over from an earlier upgrade, and does not count either.
- * Version 5 makes the nodes of release 0.5 migrate their stores, so it also waits until each has the disk space for that.
  * Up to the floor the version rises without the members that are away (cluster-version.ts).
  */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import { count, flag } from '../../base/shape.ts';
-import { ClusterVersion, FIRST_VERSION, FLOOR_VERSION, NEWEST_VERSION, releaseOf } from '../cluster-version.ts';
+import { ClusterVersion, FIRST_VERSION, FLOOR_VERSION, NEWEST_VERSION } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { type Metadata, type NodeRecord, putCluster } from '../metadata/metadata.ts';
 import type { Procedure, Rpc } from '../transport/rpc.ts';
-import type { LackOfRoom, NodeId, PendingUpgrade } from '../view.ts';
+import type { NodeId, PendingUpgrade } from '../view.ts';
 import type { Identity } from './identity.ts';
-import { lackingRoom, MIGRATION_ROOM, type MigrationRoom, NOTHING_TO_MIGRATE } from './migration-room.ts';
 
 /** The leader may not reach all members that this node reaches, or may have a full disk. */
 const RISE_PATIENCE_MS = 5_000;
 const ASK_TIMEOUT_MS = 2_000;
-const ROOM_INTERVAL_MS = 1_000;
-/** An answer about room counts for so long. */
-const ROOM_AGE_MS_MAX = 5_000;
 
 /** The newest version to which a member lets the cluster rise by itself. */
-const HELD_VERSION: Procedure<boolean, number> = {
+export const HELD_VERSION: Procedure<boolean, number> = {
   name: 'version.held',
-  since: ClusterVersion.v0_4,
+  since: ClusterVersion.v0_6,
   argument: flag,
   result: count,
 };
@@ -51,18 +46,14 @@ export class VersionWatch {
   readonly #heldVersion: number;
   readonly #holds = new Map<NodeId, { readonly epoch: number; readonly version: number }>();
   readonly #asking = new Set<NodeId>();
-  readonly #rooms = new Map<NodeId, MigrationRoom & { readonly at_ms: number; readonly name: string }>();
-  readonly #askingForRoom = new Set<NodeId>();
   #isWriting = false;
   #hasToldOfEnd = false;
-  #hasToldOfFloor = false;
   #dueSince_ms: number | null = null;
 
   constructor(options: VersionWatchOptions) {
     this.#options = options;
     this.#heldVersion = options.heldVersion ?? NEWEST_VERSION;
     options.rpc.serve(HELD_VERSION, () => this.#heldVersion);
-    options.rpc.serve(MIGRATION_ROOM, () => NOTHING_TO_MIGRATE);
   }
 
   /** After a restart, the identity may know more than the metadata that has been applied so far. */
@@ -75,9 +66,9 @@ export class VersionWatch {
     return this.#options.metadata.state.cluster !== null && this.current < FLOOR_VERSION;
   }
 
-  /** Only the step to version 5 needs disk space. */
-  get isBeforeMigration(): boolean {
-    return this.current < ClusterVersion.v0_5;
+  /** The oldest version that a peer may speak. Below the floor, a node of release 0.6 could be holding the version where it is. */
+  get requiredOfPeers(): number {
+    return this.#options.identity().node !== 0 && this.current < FLOOR_VERSION ? NEWEST_VERSION : this.current;
   }
 
   get pending(): PendingUpgrade | undefined {
@@ -86,13 +77,11 @@ export class VersionWatch {
     const members = [...this.#options.metadata.state.nodes.values()];
     const namesOf = (isMeant: (node: NodeId) => boolean): string[] =>
       members.filter(({ id }) => isMeant(id)).map(({ name }) => name);
-    const lacking = this.#lacking();
     return {
       from,
       waitsFor: namesOf((node) => this.spokenBy(node) <= from),
       older: namesOf((node) => this.spokenBy(node) > 0 && this.spokenBy(node) < NEWEST_VERSION),
       heldBy: namesOf((node) => this.#heldBy(node) === from),
-      ...(lacking.length > 0 && { lackingRoom: lacking }),
     };
   }
 
@@ -117,11 +106,7 @@ export class VersionWatch {
       logger.info({ version: this.current }, 'the upgrade is finished, so --hold-cluster-version can be left out');
     }
     if (this.current >= NEWEST_VERSION) return;
-    if (this.isBelowFloor) this.#tellOfFloor();
-    for (const member of metadata.state.nodes.values()) {
-      void this.#askForHold(member);
-      if (this.isBeforeMigration) void this.#askForRoom(member);
-    }
+    for (const member of metadata.state.nodes.values()) void this.#askForHold(member);
     const allowedBy = (node: NodeId): number => this.#allowedBy(node, 0);
     if (!this.#isDue(allowedBy) || !metadata.leading || this.#isWriting) return;
     this.#isWriting = true;
@@ -151,41 +136,20 @@ export class VersionWatch {
     if (raised !== null) logger.info({ version: raised }, 'all nodes are upgraded: the cluster version was raised');
   }
 
-  /** A metadata leader of 0.3 or 0.4 waits for every member before it raises the version, even to the floor. */
-  #tellOfFloor(): void {
-    const { older = [], waitsFor = [] } = this.pending ?? {};
-    if (this.#hasToldOfFloor || older.length === 0) return;
-    this.#hasToldOfFloor = true;
-    this.#options.logger.warn(
-      { version: this.current, waitsFor },
-      `this node serves once the upgrade to ${releaseOf(FLOOR_VERSION)} is finished: upgrade, start or remove the nodes that it waits for, or run ${releaseOf(NEWEST_VERSION)} on all nodes`,
-    );
-  }
-
   #isDue(allowedBy: (node: NodeId) => number): boolean {
     const { state } = this.#options.metadata;
     return state.cluster !== null && lowest(state, allowedBy) > this.current;
   }
 
-  /** `untold`: what to assume of a member that can hold the version and has not said yet whether it does, or has room. */
+  /** `untold`: what to assume of a member that has not said yet whether it holds the version. */
   #allowedBy(node: NodeId, untold: number): number {
-    const spoken = this.spokenBy(node);
-    if (spoken < HELD_VERSION.since) return spoken;
-    const hasRoom = !this.isBeforeMigration || (this.#hasRoom(node) ?? untold > 0);
-    return Math.min(spoken, this.#heldBy(node) ?? untold, hasRoom ? NEWEST_VERSION : ClusterVersion.v0_4);
-  }
-
-  /** Undefined unless the member has told lately. */
-  #hasRoom(node: NodeId): boolean | undefined {
-    const room = this.#rooms.get(node);
-    if (room === undefined || this.#options.clock.monotonic_ms() - room.at_ms >= ROOM_AGE_MS_MAX) return undefined;
-    return !this.#lacking().some(({ name }) => name === room.name);
+    return Math.min(this.spokenBy(node), this.#heldBy(node) ?? untold);
   }
 
   /** Undefined until the member has told; `NEWEST_VERSION` when it holds nothing. */
   #heldBy(node: NodeId): number | undefined {
     const told = this.#toldBy(node);
-    return told !== undefined && told < this.current ? NEWEST_VERSION : told;
+    return told !== undefined && told < Math.max(this.current, FLOOR_VERSION) ? NEWEST_VERSION : told;
   }
 
   #toldBy(node: NodeId): number | undefined {
@@ -197,7 +161,7 @@ export class VersionWatch {
 
   async #askForHold({ id }: NodeRecord): Promise<void> {
     const { rpc, epochOf, changed } = this.#options;
-    if (this.spokenBy(id) < HELD_VERSION.since || this.#heldBy(id) !== undefined || this.#asking.has(id)) return;
+    if (this.spokenBy(id) === 0 || this.#heldBy(id) !== undefined || this.#asking.has(id)) return;
     const [epoch, spoken] = [epochOf(id), this.spokenBy(id)];
     this.#asking.add(id);
     const version = await rpc.call(id, HELD_VERSION, true, ASK_TIMEOUT_MS);
@@ -206,26 +170,6 @@ export class VersionWatch {
     // Without the option, a release names its own version.
     this.#holds.set(id, { epoch, version: version < spoken ? version : NEWEST_VERSION });
     changed();
-  }
-
-  #lacking(): LackOfRoom[] {
-    if (!this.isBeforeMigration) return [];
-    return lackingRoom([...this.#options.metadata.state.nodes.keys()].flatMap((node) => this.#rooms.get(node) ?? []));
-  }
-
-  async #askForRoom({ id, name }: NodeRecord): Promise<void> {
-    const { rpc, clock, changed } = this.#options;
-    const known = this.#rooms.get(id);
-    const at_ms = clock.monotonic_ms();
-    if (this.#askingForRoom.has(id) || (known !== undefined && at_ms - known.at_ms < ROOM_INTERVAL_MS)) return;
-    this.#askingForRoom.add(id);
-    const room = await rpc.call(id, MIGRATION_ROOM, true, ASK_TIMEOUT_MS);
-    this.#askingForRoom.delete(id);
-    const before = this.#lacking().length;
-    if (room === null) this.#rooms.delete(id);
-    else this.#rooms.set(id, { ...room, at_ms, name });
-    // A new view costs the doors their caches, and the numbers change with every write.
-    if (this.#lacking().length !== before) changed();
   }
 }
 

@@ -108,10 +108,10 @@ describe('judging a hello', () => {
     ['a guest', { ...hello, kind: HelloKind.guest, clusterId: '0'.repeat(32) }, null, Verdict.accepted, ''],
     [
       'a release below the floor',
-      { ...hello, versionMax: 2 },
+      { ...hello, versionMax: 5 },
       identity,
       Verdict.version,
-      '0.2 cannot run beside 0.7: upgrade',
+      '0.5 cannot run beside 0.7: finish the upgrade to 0.6 first',
     ],
     ['a later version', { ...hello, versionMin: 9, versionMax: 12 }, identity, Verdict.version, 'offered 9 to 12'],
     ['a member before the cluster', hello, null, Verdict.notReady, 'belongs to no cluster'],

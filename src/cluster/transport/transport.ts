@@ -168,10 +168,9 @@ export class Transport {
     return this.#version_min;
   }
 
-  /** From now on, members that do not speak this version are disconnected and refused. */
+  /** Until the next call, members that do not speak this version are disconnected and refused. */
   requireVersion(version: number): void {
-    if (version <= this.#version_min) return;
-    this.#version_min = version;
+    this.#version_min = Math.max(version, PROTOCOL_VERSION_MIN);
     for (const link of this.#links.values()) {
       if (link.version === 0 || link.version >= version) continue;
       link.reset('its software is too old');

@@ -14,7 +14,7 @@ import type { ByteKey } from '../../storage/ordered-store.ts';
 import { damaged, HEADER_BYTES, kindOf, type LargeValue, number, Page, PageKind } from './lmdb-page.ts';
 
 export const LMDB_NAME = 'data.mdb';
-/** The folder in which a new LMDB file is made, by `folkmoot downgrade` or by an older release's compaction. */
+/** The folder in which a new LMDB file is made, by the `downgrade` of release 0.6 or by an older release's compaction. */
 export const COPY_NAME = 'copy';
 /** All that older releases keep for LMDB in a store's folder. The file itself is removed last. */
 export const LMDB_NAMES = [COPY_NAME, 'unchecked-starts', 'lock.mdb', LMDB_NAME];

@@ -13,7 +13,7 @@ import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { OptionName, OptionValues } from '../../base/options.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
+import { FLOOR_VERSION } from '../../cluster/cluster-version.ts';
 import { type Identity, readIdentity } from '../../cluster/membership/identity.ts';
 import type { ExitStatus } from '../launch/child-node.ts';
 import type { ChildReport } from '../launch/supervision.ts';
@@ -127,22 +127,17 @@ export class Supervisor {
     await Promise.all([...kept, this.#untilServing()]);
   }
 
-  /** False when the machine stops first. An upgrade ends only when all machines serve, so this one serves with what it has meanwhile. */
+  /** False when the machine stops first. The cluster of an older folder has to reach the version floor first. */
   async #untilSiblingsMayJoin(): Promise<boolean> {
     while (!this.#isStopping) {
       const first = this.#running.get(1);
-      const isReady = this.#areAllReady();
       // The first process has the folder's lock by then, so what is read is its own identity.
       const identity = first?.isListening ? await this.#readIdentity(1) : null;
-      if (identity?.node && (identity.clusterVersion ?? 0) >= ClusterVersion.v0_6) {
+      if (identity?.node && (identity.clusterVersion ?? 0) >= FLOOR_VERSION) {
         this.#machine = identity.node;
         return true;
       }
-      if (isReady && !this.#hasServed) {
-        this.#log.warn({}, 'this machine runs one process until the cluster has version 6: finish the upgrade');
-        this.#announceReady();
-      }
-      await this.#pause(this.#hasServed ? POLL_MS.serving : POLL_MS.starting);
+      await this.#pause(POLL_MS.starting);
     }
     return false;
   }

@@ -24,9 +24,9 @@ const versionOf = ({ disk }: StoreRig): number | undefined => disk.files.get(MAN
 const manifestBytesOf = (rig: StoreRig): number =>
   [MANIFEST, ...rig.partFiles].reduce((sum, path) => sum + sizeOf(rig, path), 0);
 
-async function large(mayEditManifest = true): Promise<StoreRig> {
-  const rig = Object.assign(new StoreRig(SIZES, new MemoryDisk()), { mayEditManifest });
-  await rig.open({ indexBytesMax: Infinity, checkedBytesMax: 0 });
+async function large(hasEdits = true): Promise<StoreRig> {
+  const rig = new StoreRig(SIZES, new MemoryDisk());
+  await rig.open({ indexBytesMax: Infinity, checkedBytesMax: 0, ...(!hasEdits && { manifestBytes: Infinity }) });
   await rig.write({ entries: puts(numbers(KEYS)) });
   await rig.merged();
   expect(rig.store.stripes.length).toBeGreaterThan(300);
@@ -39,17 +39,16 @@ async function expectReopened(rig: StoreRig): Promise<void> {
 }
 
 describe('the manifest', () => {
-  test('is whole, as release 0.5 reads it, until the store is told that it may have edits', async () => {
+  test('that is whole and large, as release 0.5 left it, gets edits', async () => {
     const rig = await large(false);
     await rig.write({ entries: puts([1]) }).then(() => rig.merged());
     expect([versionOf(rig), rig.partFiles]).toEqual([2, []]);
     const wholeBytes = sizeOf(rig, MANIFEST);
-    rig.mayEditManifest = true;
+    await expectReopened(rig);
     await rig.write({ entries: puts([2]) }).then(() => rig.merged());
     await rig.write({ entries: puts([3, KEYS - 1]), trailer: [[RECORDS_FIRST, 'record']] });
     expect(versionOf(rig)).toBe(3);
     expect(sizeOf(rig, MANIFEST)).toBeLessThan(wholeBytes / 100);
-    rig.mayEditManifest = false;
     await expectReopened(rig);
   });
 
@@ -127,8 +126,8 @@ describe('the manifest', () => {
     expect([...rig.disk.files.keys()]).toEqual([]);
   });
 
-  test.each([false, true])('leaves a full disk the room to delete scattered keys (edits: %s)', async (mayEdit) => {
-    const rig = await large(mayEdit);
+  test.each([false, true])('leaves a full disk the room to delete scattered keys (edits: %s)', async (hasEdits) => {
+    const rig = await large(hasEdits);
     rig.fillDisk(100 * SIZES.fileBytes);
     await rig.store.freeBytes().then(() => rig.merged());
     rig.fillDisk();

@@ -42,15 +42,6 @@ function forSeeds(runs: number, run: (rig: StoreRig, prng: Prng) => Promise<void
       quiet_ms: 1_000,
     };
     const rig = new StoreRig(sizes);
-    // The cluster version rises after so many writes, or never.
-    let left = prng.pick([0, 0, 3, 8, Infinity]);
-    const write = rig.write.bind(rig);
-    rig.mayEditManifest = left === 0;
-    rig.write = (each) => {
-      rig.mayEditManifest = left-- <= 0;
-      if (!rig.mayEditManifest) expect(rig.partFiles).toEqual([]);
-      return write(each);
-    };
     await run(await rig.open(), prng);
   });
   return fc.assert(property, { numRuns: runs * Number(process.env['STORE_RUNS'] ?? 1) });

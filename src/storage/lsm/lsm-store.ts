@@ -85,8 +85,6 @@ export interface LsmStoreOptions {
   readonly isCheckFinal?: boolean;
   /** Nothing on the disk changes: there is no merge, what a crash has left stays, and nobody may write. */
   readonly isReadOnly?: boolean;
-  /** Whether a large manifest may get edits, which release 0.5 refuses. One that has some goes on getting them. */
-  readonly mayEditManifest?: (() => boolean) | undefined;
 }
 
 /** What one write does. The files of each list of changes lie above those of the list before. */
@@ -137,16 +135,13 @@ export class LsmStore implements OrderedStore {
 
   /** Rejects with `StoreOpenError`, whose cause is a `DamagedError` when the manifest is not what was written. */
   static async open(options: LsmStoreOptions): Promise<LsmStore> {
-    const { disk, folder, clock, mayEditManifest = () => false } = options;
+    const { disk, folder, clock } = options;
     const files = new OpenFiles(options);
     const retry = retryWith(clock, () => files.close());
     try {
       if (!options.isReadOnly) await StoreState.prepare(disk, folder);
       const { manifestBytes } = options.sizes;
-      const state = await StoreState.read(
-        { disk, folder, files, retry, mayEditManifest, manifestBytes },
-        clock.monotonic_ms(),
-      );
+      const state = await StoreState.read({ disk, folder, files, retry, manifestBytes }, clock.monotonic_ms());
       const store = new LsmStore(options, state, files, retry);
       await (options.isReadOnly ? store.#merger.stop() : state.removeLeftovers().then(() => store.#reserve.open()));
       if (!store.isUnchecked) await store.#check();

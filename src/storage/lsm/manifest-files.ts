@@ -43,8 +43,6 @@ export interface ManifestFilesOptions {
   readonly disk: Disk;
   readonly folder: string;
   readonly retry: Retry;
-  /** Whether no release that lacks edits may open the store any more. */
-  readonly mayEdit: () => boolean;
   readonly headBytesMax: number | undefined;
   /** It is unknown what the disk has. Returns the error to reject with. */
   readonly fail: (cause: unknown) => Error;
@@ -115,7 +113,7 @@ export class ManifestFiles {
   get isListDue(): boolean {
     const { log } = this.#stored;
     if (log !== null) return this.bytes > this.#bytesMax || log.generation === this.#spoiltGeneration;
-    return this.listBytes > this.#headBytesMax && this.#options.mayEdit();
+    return this.listBytes > this.#headBytesMax;
   }
 
   get partNames(): string[] {

@@ -32,7 +32,6 @@ export class StoreRig {
   now_ms = 0;
   /** Without it every merge fails, and is tried again later. */
   mayMerge = true;
-  mayEditManifest = true;
   /** Called around each call that changes the disk. It may wait, or throw. */
   onChange: (call: string, isDone: boolean, path: string) => unknown = () => undefined;
   #timers = new Set<() => void>();
@@ -62,7 +61,6 @@ export class StoreRig {
       indexBytesMax: this.sizes.fileBytes,
       descriptorsMax: 3,
       checkedBytesMax: Number.POSITIVE_INFINITY,
-      mayEditManifest: () => this.mayEditManifest,
       ...more,
     });
     return this;

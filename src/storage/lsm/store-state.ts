@@ -55,7 +55,6 @@ export interface StoreStateOptions {
   readonly folder: string;
   readonly files: OpenFiles;
   readonly retry: Retry;
-  readonly mayEditManifest: () => boolean;
   readonly manifestBytes: number | undefined;
 }
 
@@ -85,14 +84,14 @@ export class StoreState {
   #removals: Promise<void> = Promise.resolve();
 
   private constructor(options: StoreStateOptions, stored: StoredManifest) {
-    const { disk, folder, files, retry, mayEditManifest: mayEdit, manifestBytes: headBytesMax } = options;
+    const { disk, folder, files, retry, manifestBytes: headBytesMax } = options;
     const { stripes, records, nextJob } = stored.manifest;
     const change = changeOf([...EMPTY_STRIPES], stripes);
     for (const file of change.added) assertNew(file, nextJob);
     this.stripes = stripes;
     this.records = records;
     const fail = (cause: unknown): Error => this.fail(cause);
-    this.manifest = new ManifestFiles({ disk, folder, retry, mayEdit, headBytesMax, fail }, stored, change);
+    this.manifest = new ManifestFiles({ disk, folder, retry, headBytesMax, fail }, stored, change);
     this.#disk = disk;
     this.#folder = folder;
     this.#files = files;

@@ -96,8 +96,7 @@ async function problemOf(pod, minReady_s) {
   const options = { host: pod.status.podIP, port: ADMIN_PORT, path: '/readyz/replicas', rejectUnauthorized: false };
   const reply = await exchange(request, options).catch(() => null);
   if (reply === null) return 'does not answer';
-  // Releases before 0.4 lack the path, and are judged by their readiness alone.
-  if (reply.status >= 500) return `is not sound (${JSON.parse(reply.text).reasons?.join(', ') ?? reply.status})`;
+  if (reply.status !== 200) return `is not sound (${JSON.parse(reply.text).reasons?.join(', ') ?? reply.status})`;
   const ready = pod.status.conditions?.find(({ type, status }) => type === 'Ready' && status === 'True');
   if (ready === undefined) return 'is not ready';
   return Date.now() - Date.parse(ready.lastTransitionTime) < minReady_s * 1_000 ? 'has only just become ready' : '';

@@ -12,8 +12,7 @@ spec:
   # No pod is ready alone.
   podManagementPolicy: Parallel
   # Kubernetes would restart the last pod even while another is down. The job of roll.yaml restarts them instead.
-  # The null removes what the chart of 0.3 was given by default; with Helm 4 that takes --server-side=false once.
-  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  updateStrategy: {type: OnDelete}
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "folkmoot.selector" . | nindent 6 }}
