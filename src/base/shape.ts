@@ -25,14 +25,41 @@ export function oneOf<const Choice extends string>(...choices: readonly Choice[]
   return (value): value is Choice => choices.includes(value as Choice);
 }
 
-export function recordOf<Fields extends Record<string, Shape<unknown>>>(
-  fields: Fields,
-): Shape<{ readonly [Name in keyof Fields]: TypeOf<Fields[Name]> }> {
+/** Narrows a shape by a rule, such as a limit, or one that ties several fields. */
+export function where<T>(shape: Shape<T>, holds: (value: T) => boolean): Shape<T> {
+  return (value): value is T => shape(value) && holds(value);
+}
+
+export function anyOf<Shapes extends readonly Shape<unknown>[]>(...shapes: Shapes): Shape<TypeOf<Shapes[number]>> {
+  return (value): value is TypeOf<Shapes[number]> => shapes.some((shape) => shape(value));
+}
+
+type Fields = Record<string, Shape<unknown>>;
+type OptionalNames<F extends Fields> = { [Name in keyof F]: undefined extends TypeOf<F[Name]> ? Name : never }[keyof F];
+type Flat<T> = { readonly [Name in keyof T]: T[Name] };
+type RecordOf<F extends Fields> = Flat<
+  { [Name in Exclude<keyof F, OptionalNames<F>>]: TypeOf<F[Name]> } & { [Name in OptionalNames<F>]?: TypeOf<F[Name]> }
+>;
+
+export function recordOf<F extends Fields>(fields: F): Shape<RecordOf<F>> {
   const checks = Object.entries(fields);
-  return (value): value is { readonly [Name in keyof Fields]: TypeOf<Fields[Name]> } =>
+  return (value): value is RecordOf<F> =>
     typeof value === 'object' &&
     value !== null &&
     checks.every(([name, shape]) => shape((value as Record<string, unknown>)[name]));
+}
+
+/** An object whose names are data. */
+export function dictionaryOf<T>(item: Shape<T>): Shape<Readonly<Record<string, T>>> {
+  return (value): value is Record<string, T> =>
+    typeof value === 'object' && value !== null && !Array.isArray(value) && Object.values(value).every(item);
+}
+
+export function tupleOf<const Items extends readonly Shape<unknown>[]>(
+  ...items: Items
+): Shape<{ readonly [At in keyof Items]: TypeOf<Items[At]> }> {
+  return (value): value is { readonly [At in keyof Items]: TypeOf<Items[At]> } =>
+    Array.isArray(value) && items.every((shape, at) => shape(value[at]));
 }
 
 /** Undefined when the bytes are not JSON, which no shape accepts. */

@@ -1,7 +1,6 @@
 /** Who and what keeps the cluster busy: each node tells of its own doors, and the one that was asked adds it up. */
 import type { Causes, ClientGroup, HotKey } from '../admin/console-api.ts';
 import { count, finite, flag, listOf, optional, recordOf, type TypeOf, text } from '../base/shape.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { askAll } from './ask-all.ts';
 import type { ConsoleNode } from './console-node.ts';
 import { STARTED_AT_US } from './end-transaction.ts';
@@ -36,7 +35,7 @@ const ownCauses = recordOf({
   ),
   isPostgresMissing: flag,
 });
-const CAUSES = { name: 'console.causes', since: ClusterVersion.v0_3, argument: recordOf({}), result: ownCauses };
+const CAUSES = { name: 'console.causes', argument: recordOf({}), result: ownCauses };
 const TIMEOUT_MS = 2_000;
 const POSTGRES_WAIT_MS = 1_000;
 const ROWS_MAX = 50;

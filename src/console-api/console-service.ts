@@ -16,7 +16,6 @@ import type {
 import { tabletsLedBy } from '../admin/machine-status.ts';
 import { describeError, type ErrorCode, FolkmootError } from '../base/errors.ts';
 import { count, flag, listOf, optional, orNull, recordOf, type Shape, text } from '../base/shape.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { gatherCauses, serveCauses } from './causes.ts';
 import type { ConsoleNode, LabLink } from './console-node.ts';
@@ -32,7 +31,6 @@ import { gatherStatements, serveStatements } from './statements.ts';
 
 const DRAIN = {
   name: 'console.drain',
-  since: ClusterVersion.v0_3,
   argument: flag,
   result: recordOf({
     leads: count,

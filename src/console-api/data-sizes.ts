@@ -2,14 +2,12 @@
 import { postgresGroupsOf } from '../admin/cluster-status.ts';
 import type { DataSizes, TabletReport } from '../admin/console-api.ts';
 import { count, listOf, recordOf } from '../base/shape.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { ConsoleNode } from './console-node.ts';
 import { SharedAnswer } from './shared-answer.ts';
 
 /** One size for each primary on the node. */
 const SQL_SIZES = {
   name: 'console.sql-sizes',
-  since: ClusterVersion.v0_5,
   argument: recordOf({}),
   result: listOf(count),
 };

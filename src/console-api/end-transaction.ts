@@ -2,12 +2,10 @@
 import type { TransactionId } from '../admin/console-api.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { count, flag, recordOf } from '../base/shape.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { ConsoleNode } from './console-node.ts';
 
 const END_TRANSACTION = {
   name: 'console.end-transaction',
-  since: ClusterVersion.v0_5,
   argument: recordOf({ backendPid: count, startedAt_us: count }),
   result: flag,
 };

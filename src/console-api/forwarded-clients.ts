@@ -5,13 +5,11 @@
 import type { SlowRequest } from '../admin/console-api.ts';
 import { count, finite, listOf, recordOf, text } from '../base/shape.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { SlowEntry } from '../doors/common/door-activity.ts';
 import type { ConsoleNode } from './console-node.ts';
 
 const LANE_CLIENTS = {
   name: 'console.lane-clients',
-  since: ClusterVersion.v0_5,
   argument: listOf(count),
   result: listOf(recordOf({ lane: count, client: text, connectedAt_ms: finite })),
 };

@@ -3,17 +3,15 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { FolkmootError } from '../base/errors.ts';
 import { flag, recordOf } from '../base/shape.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { askAll } from './ask-all.ts';
 
 const TAKE = {
   name: 'console.full-backup',
-  since: ClusterVersion.v0_3,
   argument: recordOf({}),
   result: recordOf({ hasSchedule: flag, begins: flag }),
 };
 /** Nodes before 0.6 keep every wish that they hear. */
-const KEEP = { name: 'console.full-backup-accepted', since: ClusterVersion.v0_6, argument: recordOf({}), result: flag };
+const KEEP = { name: 'console.full-backup-accepted', argument: recordOf({}), result: flag };
 const TIMEOUT_MS = 5_000;
 /** The backup follows the leader of the metadata group. After a crash it first waits out the lease on the target. */
 export const HANDOVER_MS = 60_000;

@@ -10,7 +10,6 @@ import { findingsOf } from '../admin/doctor/findings.ts';
 import { withHiddenSettings } from '../admin/hidden-settings.ts';
 import type { Obstacle } from '../base/obstacles.ts';
 import { count, finite, listOf, recordOf } from '../base/shape.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { isFollowing } from '../cluster/standby/transitions.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { askAll } from './ask-all.ts';
@@ -19,10 +18,9 @@ import type { FullBackups } from './full-backups.ts';
 import { combine, countsBetween, type DoorCounts, type Reading, ratesOf, reading, rounded } from './readings.ts';
 import { SharedAnswer } from './shared-answer.ts';
 
-const READING = { name: 'console.reading', since: ClusterVersion.v0_3, argument: recordOf({}), result: reading };
+const READING = { name: 'console.reading', argument: recordOf({}), result: reading };
 const TABLET_RATES = {
   name: 'console.tablets',
-  since: ClusterVersion.v0_3,
   argument: recordOf({}),
   result: listOf(recordOf({ tablet: count, requests_per_s: finite })),
 };

@@ -1,7 +1,6 @@
 /** Commands and statements by the time that they have taken in all: each node tells its own, and the one that was asked adds them up. */
 import type { DoorName, StatementCost, Statements } from '../admin/console-api.ts';
 import { finite, flag, listOf, oneOf, recordOf, type TypeOf, text } from '../base/shape.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { askAll } from './ask-all.ts';
 import type { ConsoleNode } from './console-node.ts';
 import { SharedAnswer } from './shared-answer.ts';
@@ -15,7 +14,6 @@ const ownStatements = recordOf({
 });
 const STATEMENTS = {
   name: 'console.statements',
-  since: ClusterVersion.v0_4,
   argument: recordOf({}),
   result: ownStatements,
 };

@@ -5,7 +5,6 @@ import type { Checkup, NodeSetup, NodeVitals } from '../admin/doctor/checkup.ts'
 import { VERSION } from '../base/package.ts';
 import { count, finite, flag, listOf, optional, orNull, recordOf, text } from '../base/shape.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { Procedure } from '../cluster/transport/rpc.ts';
 import type { DiskUsage } from './disk-usage.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
@@ -13,7 +12,6 @@ import type { UnsentHeartbeats } from './unsent-heartbeats.ts';
 
 const VITALS: Procedure<boolean, NodeVitals> = {
   name: 'doctor.vitals',
-  since: ClusterVersion.v0_3,
   argument: flag,
   result: recordOf({
     node: count,

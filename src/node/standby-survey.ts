@@ -4,7 +4,7 @@ import type { Obstacle } from '../base/obstacles.ts';
 import { inTime } from '../cluster/backup/requests.ts';
 import { standbyRecordOf } from '../cluster/catalog/standby-record.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { ClusterVersion, clusterVersionOf } from '../cluster/cluster-version.ts';
+import { clusterVersionOf } from '../cluster/cluster-version.ts';
 import { lookAhead } from '../cluster/standby/look-ahead.ts';
 import {
   isNodeTargets,
@@ -24,7 +24,6 @@ import { surveyGroup } from '../pg/planned/group-survey.ts';
 
 const TRY_TARGETS: Procedure<TargetsRequest, NodeTargets> = {
   name: 'standby.try-targets',
-  since: ClusterVersion.v0_6,
   argument: isTargetsRequest,
   result: isNodeTargets,
 };

@@ -3,7 +3,6 @@
  * logins, and of the first good one of a user from an address, which earns that pair a larger allowance.
  */
 import { flag, recordOf, text } from '../../base/shape.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { processesOf } from '../machines.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { ClusterView } from '../view.ts';
@@ -11,7 +10,6 @@ import type { AccessControl } from './access-control.ts';
 
 const LOGIN = {
   name: 'access.login',
-  since: ClusterVersion.v0_6,
   argument: recordOf({ user: text, from: text, isRight: flag }),
   result: flag,
 };

@@ -4,7 +4,6 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { count, flag } from '../../base/shape.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { delay, type MetadataGroup } from '../metadata/group.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { Rpc } from '../transport/rpc.ts';
@@ -12,7 +11,7 @@ import type { NodeId, TabletId } from '../view.ts';
 import { RAISE_FENCES } from './tablet-fences.ts';
 
 /** Is answered when the node has applied this catalog version. */
-export const AWAIT_VERSION = { name: 'catalog.await', since: ClusterVersion.v0_3, argument: count, result: flag };
+export const AWAIT_VERSION = { name: 'catalog.await', argument: count, result: flag };
 
 const POLL_MS = 20;
 /** A node that has not confirmed by then is fenced; it may still confirm meanwhile. */

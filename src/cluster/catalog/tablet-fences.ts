@@ -8,7 +8,6 @@ import { count, flag, listOf, recordOf, type TypeOf } from '../../base/shape.ts'
 import { Outcome, type Transaction } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
 import { CATALOG_FENCE_SPACE, slotKey } from '../routing/key-spaces.ts';
 import type { Rpc } from '../transport/rpc.ts';
@@ -25,7 +24,6 @@ export type Grant = TypeOf<typeof grant>;
 
 export const GRANT_LEASE = {
   name: 'catalog.lease',
-  since: ClusterVersion.v0_3,
   argument: recordOf({ fromMetadata: flag }),
   result: grant,
 };
@@ -37,7 +35,6 @@ export type Raised = TypeOf<typeof raised>;
 /** The node raises the fences of those `tablets` that it leads, and passes the request on to the nodes `relayTo`. */
 export const RAISE_FENCES = {
   name: 'catalog.fence',
-  since: ClusterVersion.v0_3,
   argument: recordOf({ version: count, tablets: listOf(count), silent: listOf(count), relayTo: listOf(count) }),
   result: raised,
 };

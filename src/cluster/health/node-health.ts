@@ -9,7 +9,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import { count, flag, listOf, recordOf, type TypeOf, text } from '../../base/shape.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId } from '../view.ts';
@@ -19,7 +18,7 @@ import { LinkMonitor } from './link-monitor.ts';
 
 const report = recordOf({ unreachable: listOf(count), lossy: listOf(count), sync_ms: count, sickness: text });
 type Report = TypeOf<typeof report>;
-const REPORT = { name: 'health.report', since: ClusterVersion.v0_3, argument: report, result: flag };
+const REPORT = { name: 'health.report', argument: report, result: flag };
 
 const REPORT_INTERVAL_MS = 450;
 const REPORT_VALID_MS = 1_500;

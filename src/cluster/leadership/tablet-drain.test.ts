@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { ClusterVersion } from '../cluster-version.ts';
+import { NEWEST_VERSION } from '../cluster-version.ts';
 import { EMPTY_METADATA, METADATA_TABLET } from '../metadata/metadata.ts';
 import type { ServiceHandler } from '../transport/calls.ts';
 import { Rpc } from '../transport/rpc.ts';
@@ -12,13 +12,7 @@ import { GOOD_STANDING } from './standing.ts';
 import { TabletDrain } from './tablet-drain.ts';
 
 /** Three voters of one tablet, whose announcements are slow to arrive. Its `leader` never gets rid of it. */
-function threeNodes({
-  leader = 0,
-  silent = 0,
-  full = 0,
-  version = ClusterVersion.v0_5 as number,
-  hasHeir = (): boolean => true,
-} = {}) {
+function threeNodes({ leader = 0, silent = 0, full = 0, hasHeir = (): boolean => true } = {}) {
   const clock = new ManualClock();
   const handlers = new Map<number, ServiceHandler>();
   const voters = [1, 2, 3].map((node) => replicaId(node, 1));
@@ -28,7 +22,7 @@ function threeNodes({
     const rpc = new Rpc({
       clock,
       self: () => id,
-      versionOf: () => version,
+      versionOf: () => NEWEST_VERSION,
       calls: {
         serve: (_service, handler) => handlers.set(id, handler),
         call: async (node, _service, request, onReply) => {
@@ -115,10 +109,6 @@ it('a drain neither waits for a silent peer that it does not need, nor relies on
   const drained = drain.leadNothing(1_000);
   clock.advance(60_000);
   await expect(drained).rejects.toMatchObject({ code: 'CONFLICT' });
-});
-
-it('peers of release 0.4 are taken at their last announcement', async () => {
-  await expect(threeNodes({ version: ClusterVersion.v0_4 }).drain.leadNothing(1_000)).resolves.toBeUndefined();
 });
 
 it('a full node does not count as the one that is left to lead', async () => {

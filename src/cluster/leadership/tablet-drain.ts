@@ -9,7 +9,6 @@ import { FolkmootError } from '../../base/errors.ts';
 import { flag } from '../../base/shape.ts';
 import { shellLine } from '../../base/shell-line.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { abridged, processesOf } from '../machines.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { LeadershipNews } from '../routing/leadership-news.ts';
@@ -18,7 +17,7 @@ import type { NodeId } from '../view.ts';
 import { mayLead } from './standing.ts';
 import type { TabletLeaders, TabletLeadersOptions } from './tablet-leaders.ts';
 
-const IS_DRAINED = { name: 'leadership.isDrained', since: ClusterVersion.v0_5, argument: flag, result: flag };
+const IS_DRAINED = { name: 'leadership.isDrained', argument: flag, result: flag };
 const ASK_MS = 5_000;
 const POLL_MS = 5;
 
@@ -110,9 +109,7 @@ export class TabletDrain {
       .filter((peers) => peers.length > 0);
     await new Promise<unknown>((done) => {
       const ask = async (node: NodeId): Promise<void> => {
-        const isDrained = rpc.isTooOld(node, IS_DRAINED)
-          ? leaders.standingOf(node).isDrained
-          : await rpc.call(node, IS_DRAINED, true, ASK_MS);
+        const isDrained = await rpc.call(node, IS_DRAINED, true, ASK_MS);
         if (isDrained === false && mayLead({ ...leaders.standingOf(node), isDrained }))
           open = open.filter((peers) => !peers.includes(node));
         // A slow peer is not waited for when the others suffice.

@@ -12,7 +12,7 @@ import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { listed } from '../../base/listed.ts';
 import { count, flag } from '../../base/shape.ts';
-import { ClusterVersion, NEWEST_VERSION, releaseOf } from '../cluster-version.ts';
+import { NEWEST_VERSION, releaseOf } from '../cluster-version.ts';
 import { delay, type MetadataGroup } from '../metadata/group.ts';
 import type { NodeRecord } from '../metadata/metadata.ts';
 import type { Procedure, Rpc } from '../transport/rpc.ts';
@@ -28,13 +28,11 @@ const RETRY_MS = 50;
 /** Asks for the version that the caller speaks. Answers with the cluster version afterwards. */
 const RAISE: Procedure<boolean, number> = {
   name: 'version.raise',
-  since: ClusterVersion.v0_6,
   argument: flag,
   result: count,
 };
 const CONFIRM: Procedure<number, boolean> = {
   name: 'version.confirm',
-  since: ClusterVersion.v0_6,
   argument: count,
   result: flag,
 };

@@ -7,7 +7,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import { count, flag } from '../../base/shape.ts';
-import { ClusterVersion, FIRST_VERSION, FLOOR_VERSION, NEWEST_VERSION } from '../cluster-version.ts';
+import { FIRST_VERSION, FLOOR_VERSION, NEWEST_VERSION } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { type Metadata, type NodeRecord, putCluster } from '../metadata/metadata.ts';
 import type { Procedure, Rpc } from '../transport/rpc.ts';
@@ -21,7 +21,6 @@ const ASK_TIMEOUT_MS = 2_000;
 /** The newest version to which a member lets the cluster rise by itself. */
 export const HELD_VERSION: Procedure<boolean, number> = {
   name: 'version.held',
-  since: ClusterVersion.v0_6,
   argument: flag,
   result: count,
 };

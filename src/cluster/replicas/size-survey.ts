@@ -6,7 +6,6 @@ import type { OrderedStore } from '../../storage/ordered-store.ts';
 import { storedBytes } from '../../tablet/room/stored-bytes.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import type { Sizes } from '../placement/loads.ts';
 import { slotRanges } from '../routing/key-spaces.ts';
@@ -23,7 +22,6 @@ const AGE_MS_MAX = 5_000;
 
 const SIZES = {
   name: 'sizes',
-  since: ClusterVersion.v0_3,
   argument: recordOf({}),
   result: recordOf({
     free: count,
@@ -35,7 +33,6 @@ const SIZES = {
 /** The slot before which a tablet is best split for its size. */
 export const CUT = {
   name: 'sizes.cut',
-  since: ClusterVersion.v0_4,
   argument: recordOf({ tablet: count }),
   result: count,
 };

@@ -11,12 +11,11 @@ import type { ByteKey } from '../../storage/ordered-store.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { Rpc } from '../transport/rpc.ts';
 
 const question = recordOf({ tablet: count, replica: count, key: orNull(text) });
-const IS_SOUND = { name: 'replica.isSound', since: ClusterVersion.v0_6, argument: question, result: flag };
+const IS_SOUND = { name: 'replica.isSound', argument: question, result: flag };
 const ASK_INTERVAL_MS = 2_000;
 
 export interface UnreadReplicasOptions {

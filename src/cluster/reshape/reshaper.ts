@@ -2,7 +2,6 @@
 import { describeError, FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import { count, listOf, orNull, recordOf, text } from '../../base/shape.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { delay } from '../metadata/group.ts';
 import { METADATA_TABLET, type Metadata, TABLETS_MAX, type TabletRecord } from '../metadata/metadata.ts';
 import type { Balancer } from '../placement/balancer.ts';
@@ -25,7 +24,6 @@ const REST_BY_HAND_MS_MAX = 30_000;
 /** Begins it unless another one is under way. The result says what it waits for; empty when it is done. */
 const RESHAPE = {
   name: 'reshape.request',
-  since: ClusterVersion.v0_3,
   argument: recordOf({ sources: listOf(count), at: orNull(count) }),
   result: text,
 };

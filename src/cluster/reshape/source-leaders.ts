@@ -13,7 +13,6 @@ import { Outcome } from '../../tablet/operation.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { delay } from '../metadata/group.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
 import { isCaughtUp } from '../metadata/replica-progress.ts';
@@ -45,7 +44,6 @@ export const Preparation = { ready: 0, dividing: 1, lagging: 2 } as const;
 /** The result is a `Preparation`. None: this node cannot carry the attempt out. */
 export const PREPARE = {
   name: 'reshape.prepare',
-  since: ClusterVersion.v0_3,
   argument: request,
   result: orSlow(count),
 };
@@ -53,7 +51,6 @@ export const PREPARE = {
 /** The result is an entry that all replicas have, after which no key changes. */
 export const FREEZE = {
   name: 'reshape.freeze',
-  since: ClusterVersion.v0_3,
   argument: request,
   result: orSlow(recordOf({ index: count, term: count })),
 };

@@ -5,11 +5,11 @@ import type { ServiceHandler } from './calls.ts';
 import { Rpc } from './rpc.ts';
 import { ManualClock } from './world.test-support.ts';
 
-const DOUBLE = { name: 'double', since: ClusterVersion.v0_4, argument: count, result: count };
+const DOUBLE = { name: 'double', since: ClusterVersion.v0_7, argument: count, result: count };
 const TIMEOUT_MS = 100;
 
 /** Node 0 calls; node 1 speaks `version`. */
-function pair(version: number = ClusterVersion.v0_4) {
+function pair(version: number = ClusterVersion.v0_7) {
   const clock = new ManualClock();
   const handlers: ServiceHandler[] = [];
   const nodeOf = (self: number): Rpc =>
@@ -42,7 +42,7 @@ test('an unknown procedure, and an argument or a result of another shape, give n
 });
 
 test('a node of an earlier release is not asked', async () => {
-  const { caller, callee } = pair(ClusterVersion.v0_3);
+  const { caller, callee } = pair(ClusterVersion.v0_6);
   callee.serve(DOUBLE, (value) => 2 * value);
   expect(await caller.call(1, DOUBLE, 1, TIMEOUT_MS)).toBeNull();
 });

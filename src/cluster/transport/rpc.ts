@@ -1,19 +1,19 @@
 /**
- * Typed calls between members, for everything off the hot paths. A `Procedure` declares its name, the cluster version
- * that introduced it and the shapes of its argument and result; both are JSON, and are checked where they arrive.
+ * Typed calls between members, for everything off the hot paths. A `Procedure` declares its name and
+ * the shapes of its argument and result; both are JSON, and are checked where they arrive.
  *
  * Request: `[name, argument]`. Reply: `[result]`, or `[]` when the node cannot answer.
  */
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { parseJson, type Shape } from '../../base/shape.ts';
-import type { ClusterVersion } from '../cluster-version.ts';
+import { type ClusterVersion, FLOOR_VERSION } from '../cluster-version.ts';
 import { type NodeId, type Router, Service } from '../view.ts';
 
 export interface Procedure<Argument, Result> {
   readonly name: string;
-  /** Older nodes are not asked. */
-  readonly since: ClusterVersion;
+  /** The version that introduced it, if that is above the floor. Older nodes are not asked. */
+  readonly since?: ClusterVersion;
   readonly argument: Shape<Argument>;
   readonly result: Shape<Result>;
 }
@@ -47,12 +47,6 @@ export class Rpc {
     this.#handlers.set(procedure.name, (value, from) => (procedure.argument(value) ? handler(value, from) : null));
   }
 
-  /** Whether a connected node runs a release that does not have the procedure. */
-  isTooOld(node: NodeId, { since }: Pick<Procedure<unknown, unknown>, 'since'>): boolean {
-    const version = this.#options.versionOf(node);
-    return version > 0 && version < since;
-  }
-
   /**
    * `node` may be this one. Resolves with null when there is no result within `timeout_ms`: the node is unreachable,
    * too old or unable. It may have acted all the same.
@@ -64,7 +58,7 @@ export class Rpc {
     timeout_ms: number,
   ): Promise<Result | null> {
     const { clock, calls, self, versionOf } = this.#options;
-    if (node !== self() && versionOf(node) < procedure.since) return Promise.resolve(null);
+    if (node !== self() && versionOf(node) < (procedure.since ?? FLOOR_VERSION)) return Promise.resolve(null);
     return new Promise((resolve) => {
       const timer = clock.after(timeout_ms, () => resolve(null));
       const finish = (result: unknown): void => {

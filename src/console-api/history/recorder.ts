@@ -7,7 +7,6 @@ import type { ClusterStatus } from '../../admin/cluster-status.ts';
 import type { ClusterEvent, EventKind, History } from '../../admin/console-api.ts';
 import type { Timer } from '../../base/clock.ts';
 import { count, finite, listOf, recordOf, type Shape, type TypeOf, text } from '../../base/shape.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { askAll } from '../ask-all.ts';
 import type { ConsoleNode } from '../console-node.ts';
@@ -42,7 +41,7 @@ const TIMEOUT_MS = 5_000;
 const event = recordOf({ at_ms: finite, kind: text as Shape<EventKind>, subject: text, count });
 const span = recordOf({ from_ms: count, to_ms: count, step_ms: count });
 const ownHistory = recordOf({ steps: listOf(sample), events: listOf(event) });
-const HISTORY = { name: 'console.history', since: ClusterVersion.v0_3, argument: span, result: ownHistory };
+const HISTORY = { name: 'console.history', argument: span, result: ownHistory };
 
 export class Recorder {
   readonly #node: ConsoleNode;

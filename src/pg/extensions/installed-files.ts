@@ -2,7 +2,6 @@
 import { readdir } from 'node:fs/promises';
 import { dirname, join, parse } from 'node:path';
 import { count, listOf, orNull, recordOf, text } from '../../base/shape.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import type { Procedure, Rpc } from '../../cluster/transport/rpc.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { type Binaries, findLibraries } from '../server/binaries.ts';
@@ -17,7 +16,6 @@ const UNKNOWN: InstalledFiles = { extension: null, library: null };
 const TIMEOUT_MS = 2_000;
 const INSTALLED_FILES: Procedure<number, InstalledFiles> = {
   name: 'postgres.installed-files',
-  since: ClusterVersion.v0_4,
   argument: count,
   result: recordOf({ extension: orNull(listOf(text)), library: orNull(listOf(text)) }),
 };
@@ -32,9 +30,9 @@ export function serveInstalledFiles(rpc: Rpc, find: (version: number) => Promise
   );
 }
 
-/** Null when the node does not answer. One of an older release cannot tell, so asking it again would not help. */
+/** Null when the node does not answer. */
 export async function askInstalledFiles(rpc: Rpc, node: NodeId, version: number): Promise<InstalledFiles | null> {
-  return rpc.isTooOld(node, INSTALLED_FILES) ? UNKNOWN : await rpc.call(node, INSTALLED_FILES, version, TIMEOUT_MS);
+  return await rpc.call(node, INSTALLED_FILES, version, TIMEOUT_MS);
 }
 
 async function listFiles(binaries: Binaries): Promise<InstalledFiles> {

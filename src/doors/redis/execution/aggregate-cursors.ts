@@ -4,7 +4,6 @@
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { count, flag, oneOf, recordOf, type TypeOf, text } from '../../../base/shape.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Procedure, Rpc } from '../../../cluster/transport/rpc.ts';
 import type { NodeId, Router } from '../../../cluster/view.ts';
 import { clientErrorText, oneLine, replyError } from '../protocol/errors.ts';
@@ -27,7 +26,6 @@ export type CursorCommand = TypeOf<typeof cursorCommand>;
 /** The result is the reply for the client, in base64. */
 const CURSOR: Procedure<CursorCommand, string> = {
   name: 'redis-cursor',
-  since: ClusterVersion.v0_5,
   argument: cursorCommand,
   result: text,
 };

@@ -5,7 +5,6 @@
 import { assert } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { count, finite, listOf, orNull, recordOf, type TypeOf, text } from '../../../base/shape.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Procedure, Rpc } from '../../../cluster/transport/rpc.ts';
 import type { NodeId, Router } from '../../../cluster/view.ts';
 
@@ -16,7 +15,6 @@ export type Invalidation = TypeOf<typeof invalidation>;
 /** The result is the connection's `created_ms`, or 0 when there is none. */
 export const INVALIDATE: Procedure<Invalidation, number> = {
   name: 'redis-invalidate',
-  since: ClusterVersion.v0_6,
   argument: invalidation,
   result: finite,
 };

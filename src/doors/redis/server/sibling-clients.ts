@@ -3,7 +3,6 @@
  * one server: CLIENT LIST, KILL, UNBLOCK and PAUSE act on all of them.
  */
 import { count, listOf, recordOf, type TypeOf, text } from '../../../base/shape.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { processesOf } from '../../../cluster/machines.ts';
 import type { Procedure, Rpc } from '../../../cluster/transport/rpc.ts';
 import type { NodeView, Router } from '../../../cluster/view.ts';
@@ -17,7 +16,6 @@ export type ClientsFound = TypeOf<typeof clientsFound>;
 /** The argument is the command's words, in Latin-1. */
 const CLIENT_COMMAND: Procedure<readonly string[], ClientsFound> = {
   name: 'redis-clients',
-  since: ClusterVersion.v0_6,
   argument: listOf(text),
   result: clientsFound,
 };
