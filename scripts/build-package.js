@@ -2,7 +2,7 @@
 // every module by the TypeScript compiler, for tests and tools of this repository, and what the package carries:
 // the command and both libraries in few CommonJS files, entries for `import` that lead to them, and the types that they need.
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, isAbsolute, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
@@ -11,6 +11,8 @@ import { rolldown } from 'rolldown';
 const GLOBALS = 'const { Buffer, performance } = globalThis;';
 /** Declarations that the public ones only lead to. The package leaves their comments out. */
 const INTERNAL_TYPES = /^(cluster\/(?!view\.)|console|doors|pg|raft|storage|tablet)/;
+/** Packages that come only as ES modules, which Jest cannot require. They go into the bundles, with their licences. */
+const INLINED = ['is-network-error', 'p-retry'];
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = process.argv[2];
@@ -35,16 +37,17 @@ for (const { name, exports } of chunks.filter(({ isEntry, name }) => isEntry && 
 await bundle({ worker: join(dist, 'cluster/liveness/worker.js') }, 'cluster/liveness', 'esm', 'js');
 await bundle({ 'relay-worker': join(dist, 'node/relay-worker.js') }, 'node', 'esm', 'js');
 await bundle({ 'store-worker': join(dist, 'node/store-worker.js') }, 'node', 'esm', 'js');
+write(join(dist, 'cjs/LICENSES.txt'), INLINED.map(licenceOf).join('\n'));
 await import('./build-console.js');
 copyTypes(['index.d.ts', 'testing/index.d.ts']);
 chmodSync(join(root, 'bin/folkmoot.js'), 0o755);
 
-/** Only our own modules are put together; packages stay where they are. Modules that are loaded when they are needed stay apart. */
+/** Packages stay where they are, except those of `INLINED`. Modules that are loaded when they are needed stay apart. */
 async function bundle(input, folder, format, extension) {
   const built = await rolldown({
     input,
     platform: 'node',
-    external: (id) => !id.startsWith('.') && !isAbsolute(id),
+    external: (id) => !id.startsWith('.') && !isAbsolute(id) && !INLINED.includes(id),
   });
   const { output } = await built.write({
     dir: join(dist, folder),
@@ -101,6 +104,12 @@ function refuseCycle({ fileName, imports }, chunks) {
     for (const next of chunks.find((chunk) => chunk.fileName === file)?.imports ?? []) reached.add(next);
   }
   if (reached.has(fileName)) throw new Error(`${fileName} requires itself through other files`);
+}
+
+function licenceOf(name) {
+  const folder = join(root, 'node_modules', name);
+  const file = readdirSync(folder).find((each) => /^licen[cs]e/i.test(each));
+  return `${name}\n\n${readFileSync(join(folder, file), 'utf8')}`;
 }
 
 function writeEsmEntry(name, statement) {

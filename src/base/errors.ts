@@ -189,8 +189,17 @@ export function describeError(error: unknown): { code: ErrorCode; text: string; 
   // Node's timers, events and streams wrap the reason of an aborted signal.
   if (error instanceof Error && error.name === 'AbortError' && error.cause instanceof FolkmootError)
     return describeError(error.cause);
-  const text = error instanceof Error ? error.message : String(error);
-  return { code: 'INTERNAL', text, cure: 'Run again with --log-level=debug and report what it prints.' };
+  return {
+    code: 'INTERNAL',
+    text: messageOf(error),
+    cure: 'Run again with --log-level=debug and report what it prints.',
+  };
+}
+
+/** When all addresses of a name refuse a connection, Node.js gives an error without a message, and the reasons inside it. */
+export function messageOf(error: unknown): string {
+  if (error instanceof AggregateError && error.message === '') return error.errors.map(messageOf).join('; ');
+  return error instanceof Error ? error.message : String(error);
 }
 
 /** The code of an exceeded quota, for which Node.js has no name. */

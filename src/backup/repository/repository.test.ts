@@ -2,7 +2,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, globalAgent, request } from 'node:http';
+import { Agent, createServer, request } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -309,7 +309,7 @@ describe.skipIf(!hasS3())(`a bucket${needs(hasS3(), 'rclone 1.65 or newer')}`, (
     const port = await vi.waitUntil(() => /http:\/\/127\.0\.0\.1:(\d+)\//.exec(said)?.[1], 100_000);
     // No resolver knows the name, so its connections are led to the server.
     const hosts = new Set<unknown>();
-    const connections = vi.spyOn(globalAgent, 'createConnection').mockImplementation(({ host }) => {
+    const connections = vi.spyOn(Agent.prototype, 'createConnection').mockImplementation(({ host }) => {
       hosts.add(host);
       return connect(Number(port), '127.0.0.1');
     });

@@ -8,27 +8,36 @@ import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { failureOf } from '../schedule-notes.ts';
 import { parseCredentials } from './s3-keys.ts';
-import { S3Requests } from './s3-requests.ts';
+import { S3Target } from './s3-target.ts';
 import { ErrorAnswer } from './target.ts';
 
 const ini = (key: string) => `[default]\naws_access_key_id = ${key}\naws_secret_access_key = s\n`;
+
+function stsAnswer(credentials: string): string {
+  const result = `<AssumeRoleWithWebIdentityResult><Credentials>${credentials}</Credentials></AssumeRoleWithWebIdentityResult>`;
+  return `<AssumeRoleWithWebIdentityResponse>${result}</AssumeRoleWithWebIdentityResponse>`;
+}
 
 /** Its bucket answers with the access key of the request, and its STS gives the token as that key. */
 async function rig(kind: 'file' | 'role') {
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-keys-'));
   const file = join(folder, 'keys');
-  const state = { bad: 'hush', onRefusal: () => {}, forms: [] as object[] };
+  const state = { bad: 'hush', onRefusal: () => {}, forms: [] as object[], paths: [] as unknown[] };
   const server = createServer(async (request, response) => {
+    state.paths.push(request.url?.split('?')[0]);
     const form = Object.fromEntries(new URLSearchParams(await text(request)));
     const key = form['WebIdentityToken'] ?? /Credential=(\w+)/.exec(request.headers.authorization ?? '')?.[1];
     if (key === state.bad) {
       state.onRefusal();
-      return response.writeHead(400).end(`<Code>ExpiredToken</Code><Message>${key}</Message>`);
+      const error = `<Error><Code>ExpiredToken</Code><Message>${key}</Message></Error>`;
+      return response.writeHead(400).end(request.method === 'POST' ? `<ErrorResponse>${error}</ErrorResponse>` : error);
     }
     if (request.method !== 'POST') return response.end(key);
-    state.forms.push(form);
+    state.forms.push({ ...form, url: request.url });
     const expiration = `<Expiration>${new Date(Date.now() + 900_000).toISOString()}</Expiration>`;
-    return response.end(`<AccessKeyId>${key}</AccessKeyId><SecretAccessKey>s</SecretAccessKey>${expiration}`);
+    return response.end(
+      stsAnswer(`<AccessKeyId>${key}</AccessKeyId><SecretAccessKey>s</SecretAccessKey>${expiration}`),
+    );
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => {
@@ -37,10 +46,10 @@ async function rig(kind: 'file' | 'role') {
   });
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const access =
-    kind === 'file' ? { credentialsFile: file } : { tokenFile: file, roleArn: 'arn:r', stsEndpoint: endpoint };
-  const requests = new S3Requests('s3://b', 'b', { endpoint, region: 'r', ...access });
+    kind === 'file' ? { credentialsFile: file } : { tokenFile: file, roleArn: 'arn:r', stsEndpoint: `${endpoint}/sts` };
+  const bucket = new S3Target('s3://b', { endpoint, region: 'r', ...access });
   const save = (content: string | Buffer) => writeFileSync(file, content);
-  return { state, save, usedKey: () => requests.send({ method: 'GET', key: 'k' }).then(String) };
+  return { state, folder, endpoint, bucket, save, usedKey: () => bucket.read('k').then(String) };
 }
 
 test.each([
@@ -67,7 +76,7 @@ test('a role is assumed once, and again with the newest token before expiry and 
   const { state, save, usedKey } = await rig('role');
   save('one\n');
   expect(await Promise.all([usedKey(), usedKey()])).toEqual(['one', 'one']);
-  expect(state.forms).toMatchObject([{ Action: 'AssumeRoleWithWebIdentity', RoleArn: 'arn:r' }]);
+  expect(state.forms).toMatchObject([{ Action: 'AssumeRoleWithWebIdentity', RoleArn: 'arn:r', url: '/sts' }]);
   save('two');
   const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 500_000);
   expect(await usedKey().finally(() => clock.mockRestore())).toBe('one');
@@ -75,6 +84,43 @@ test('a role is assumed once, and again with the newest token before expiry and 
   save('three');
   state.bad = 'two';
   expect(await usedKey()).toBe('three');
+});
+
+test('no variable or file of AWS is read, and the metadata address that they name gets no request', async () => {
+  const { state, folder, endpoint, bucket, save, usedKey } = await rig('role');
+  const config = join(folder, 'config');
+  writeFileSync(
+    config,
+    `[default]\ndefaults_mode = auto\nendpoint_url = ${endpoint}/unasked\nuse_fips_endpoint = true\n`,
+  );
+  const environment = process.env;
+  const variables = {
+    ...environment,
+    AWS_CONFIG_FILE: config,
+    AWS_SHARED_CREDENTIALS_FILE: config,
+    AWS_EC2_METADATA_SERVICE_ENDPOINT: `${endpoint}/unasked`,
+  };
+  // The clients look for each setting and for the name of each file in a variable first, so this also sees the settings of later releases.
+  const read = new Set<string>();
+  process.env = new Proxy(variables, {
+    get: (all, name) => {
+      read.add(String(name));
+      return Reflect.get(all, name);
+    },
+  });
+  onTestFinished(() => {
+    process.env = environment;
+  });
+  save('one');
+  expect(await usedKey()).toBe('one');
+  await bucket.write('k', Buffer.from('x'));
+  await bucket.remove('k');
+  await expect(bucket.list('folder')).rejects.toBeInstanceOf(ErrorAnswer);
+  expect(state.paths).toEqual(['/sts', '/b/k', '/b/k', '/b/k', '/b/']);
+  // Those left out name a trace, silence a warning, or give a default for a timeout that we set.
+  expect(
+    [...read].filter((name) => /^AWS_(?!LAMBDA_|SDK_JS_NODE_VERSION|ENABLE_DEFAULT_SOCKET_TIMEOUT)/.test(name)),
+  ).toEqual([]);
 });
 
 test('a token that is refused is not repeated in the failure', async () => {

@@ -1,10 +1,12 @@
-/** Where the keys for a bucket come from. No failure here quotes a key or a token, since every user may read it. */
+/**
+ * Where the keys for a bucket come from. No failure here quotes a key or a token, since every user may read it. AWS's providers are
+ * not used: a profile can send them to the metadata address, and they let a command run for ever, with our passphrase in its environment.
+ */
 import { spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { decodeText } from '../../base/decode-text.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
-import { refusalOf } from './s3-answers.ts';
-import { exchange, textOf } from './s3-http.ts';
+import { refusalOf, silenceOf } from './s3-answers.ts';
 import { ErrorAnswer } from './target.ts';
 import type { S3Keys, S3Options, WebIdentity } from './types.ts';
 
@@ -130,25 +132,24 @@ function checkStsEndpoint(url: string): void {
 
 async function assumeRole({ tokenFile, roleArn, stsEndpoint: url }: WebIdentity): Promise<Grant> {
   const token = (await readText(tokenFile, 'token file')).trim();
-  const form = new URLSearchParams({
-    Action: 'AssumeRoleWithWebIdentity',
-    Version: '2011-06-15',
+  const { stsClient } = await import('./s3-clients.ts');
+  const cure = 'Check --s3-sts-endpoint, --s3-role-arn, and that the role trusts the token.';
+  const request = {
     RoleArn: roleArn,
     RoleSessionName: 'folkmoot',
-    DurationSeconds: String(SESSION_MS / 1_000),
+    DurationSeconds: SESSION_MS / 1_000,
     WebIdentityToken: token,
-  });
-  const cure = 'Check --s3-sts-endpoint, --s3-role-arn, and that the role trusts the token.';
-  const headers = { 'content-type': 'application/x-www-form-urlencoded' };
-  const request = { method: 'POST', url, headers, body: Buffer.from(String(form)) };
-  const answer = await exchange(request, STS_IDLE_MS).catch((cause: Error) => {
-    throw noKeys(`${url} does not answer (${cause.message})`, cure);
-  });
-  if (answer.status !== 200) throw noKeys(`${url} ${refusalOf(answer, [token]).text}`, cure, ErrorAnswer);
-  const xml = String(answer.body);
-  const keys = keysOf(['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) => textOf(xml, name)?.trim()));
+  };
+  const { Credentials: given } = await stsClient(url)
+    .assumeRoleWithWebIdentity(request, { requestTimeout: STS_IDLE_MS })
+    .catch((cause: unknown) => {
+      const refusal = refusalOf(cause, [token]);
+      if (refusal !== null) throw noKeys(`${url} ${refusal.text}`, cure, ErrorAnswer);
+      throw noKeys(`${url} does not answer (${silenceOf(cause, STS_IDLE_MS).why})`, cure);
+    });
+  const keys = keysOf([given?.AccessKeyId, given?.SecretAccessKey, given?.SessionToken].map((text) => text?.trim()));
   if (keys === null) throw noKeys(`${url} answers 200 without keys`, cure, ErrorAnswer);
-  return { keys, expiration: textOf(xml, 'Expiration') };
+  return { keys, expiration: given?.Expiration?.toISOString() };
 }
 
 /** As AWS's `credential_process`. Neither the command nor what it prints is quoted, and it does not get our passphrase. */

@@ -1,32 +1,51 @@
-/** Signed requests to one bucket, repeated while the server is busy or silent. */
-import { createHash } from 'node:crypto';
-import { AwsV4Signer } from 'aws4fetch';
-import { FolkmootError } from '../../base/errors.ts';
-import { retry } from '../../base/retry.ts';
-import { explained, isSkewed, isStray, refusalOf, unanswered } from './s3-answers.ts';
-import { exchange, type HttpRequest } from './s3-http.ts';
+/** Requests to one bucket, repeated while the server is busy or silent. */
+import { isDeepStrictEqual } from 'node:util';
+import type { S3 } from '@aws-sdk/client-s3';
+import pRetry from 'p-retry';
+import { errnoOf, FolkmootError } from '../../base/errors.ts';
+import { explained, isSkewed, isStray, refusalOf, silenceOf, unanswered, unsendable } from './s3-answers.ts';
+import type { Agents } from './s3-clients.ts';
 import { type KeySource, keySourceOf } from './s3-keys.ts';
 import { correctedRoute, endpointOf, type Route } from './s3-route.ts';
 import { ErrorAnswer } from './target.ts';
 import type { S3Keys, S3Options } from './types.ts';
 
 /** About three minutes in all. */
-const PAUSES_MS = [100, 400, 1_000, 2_000, 4_000, 8_000, ...Array.from({ length: 11 }, () => 15_000)];
+const BACKOFF = { retries: 17, minTimeout: 100, factor: 2.4, maxTimeout: 15_000 };
 /** A server that has never answered is more likely misspelt than away; so is one that only gives stray answers. */
 const ATTEMPTS_AT_FIRST_CONTACT = { silent: 4, stray: 7 };
 /** Without a byte in either direction. It doubles with each timeout of a request, so that a slow server gets its time. */
 const IDLE_MS = { first: 3_000, max: 120_000 };
 /** More for each byte of a request: the system takes megabytes at once, and the server has to store them. */
 const IDLE_MS_PER_BYTE = 1 / 1_000;
+/** A single mishap is not worth a line, and many requests fail side by side. */
+const REPORT_MS = { after: 2_000, every: 30_000 };
+/** Servers allow 5 to 15 minutes. Some call the signature wrong when it is the time. */
+const SKEW_MS = 240_000;
 /** These refusals are about the keys themselves, and not about their rights. */
 const BAD_KEYS = /AccessKey|Signature|Token/;
 
-export interface S3Request {
-  readonly method: 'GET' | 'PUT' | 'DELETE';
-  /** Empty for the bucket itself. */
-  readonly key: string;
-  readonly query?: Readonly<Record<string, string>>;
-  readonly body?: Buffer;
+export interface S3Request<Result> {
+  /** One attempt, to the last byte of the answer. It passes `options` on to the client. */
+  readonly call: (client: S3, options: { requestTimeout: number }) => Promise<Result>;
+  /** Of a request that reads: its name for the `ReadObserver`. */
+  readonly read?: string;
+  /** Of a request that stores an object: its size. */
+  readonly storedBytes?: number;
+}
+
+/** What the attempts at one request have learnt. */
+interface Attempts {
+  idle_ms: number;
+  maxAtFirstContact: number;
+  wereKeysRefused: boolean;
+}
+
+/** A client, and what it was made for. */
+interface Session {
+  readonly client: S3;
+  readonly keys: S3Keys;
+  readonly route: Route;
 }
 
 export class S3Requests {
@@ -35,14 +54,17 @@ export class S3Requests {
   readonly #bucket: string;
   readonly #keys: KeySource;
   #route: Route;
+  #agents: Agents | undefined;
+  #session: Session | undefined;
   #hasAnswered = false;
+  #reported_ms = Number.NEGATIVE_INFINITY;
 
   constructor(location: string, bucket: string, options: S3Options) {
     this.#location = location;
     this.#options = options;
     this.#keys = keySourceOf(options);
     this.#bucket = bucket;
-    this.#route = { endpoint: endpointOf(options.endpoint), region: options.region, skew_ms: 0 };
+    this.#route = { endpoint: endpointOf(options.endpoint), region: options.region };
     const url = this.#bucketUrl(this.#route);
     if (URL.canParse(url)) return;
     throw new FolkmootError('OPTION_INVALID', `${url} is not an address`, 'Leave --s3-virtual-hosted out.');
@@ -52,100 +74,91 @@ export class S3Requests {
     return this.#options.isVirtualHosted ? endpoint.replace('//', `//${this.#bucket}.`) : `${endpoint}/${this.#bucket}`;
   }
 
-  /** Resolves with the body of the answer; with null when there is no such key. */
-  send(request: S3Request): Promise<Buffer | null> {
-    let idle_ms = IDLE_MS.first + (request.body?.length ?? 0) * IDLE_MS_PER_BYTE;
-    let attempts = 0;
-    let attemptsAtFirst = ATTEMPTS_AT_FIRST_CONTACT.silent;
-    let wasRefused = false;
-    const attempt = async (): Promise<Buffer | null> => {
-      const keys = await this.#keys.current();
-      const route = this.#route;
-      const signed = await this.#sign(request, keys, route);
-      const { origin } = new URL(signed.url);
-      const answer = await exchange(signed, idle_ms).catch((cause: Error) => {
-        if (cause.name === 'TimeoutError') idle_ms = Math.max(idle_ms, Math.min(2 * idle_ms, IDLE_MS.max));
-        throw unanswered(this.#location, origin, cause.message);
-      });
-      if (answer.status < 300) {
-        this.#hasAnswered = true;
-        return answer.body;
-      }
-      const refusal = refusalOf(answer, [keys.sessionToken, keys.secretKey, keys.accessKey]);
+  /** Resolves with null when there is no such key. */
+  async send<Result>(request: S3Request<Result>): Promise<Result | null> {
+    const { read, storedBytes = 0 } = request;
+    const began_ms = performance.now();
+    const attempts: Attempts = {
+      idle_ms: IDLE_MS.first + storedBytes * IDLE_MS_PER_BYTE,
+      maxAtFirstContact: ATTEMPTS_AT_FIRST_CONTACT.silent,
+      wereKeysRefused: false,
+    };
+    const result = await pRetry(() => this.#attempt(request, attempts), {
+      ...BACKOFF,
+      onFailedAttempt: ({ error }) => void (read !== undefined && this.#options.reads?.failed(read, error)),
+      shouldRetry: ({ error, attemptNumber }) => {
+        const isAbsent = attemptNumber >= attempts.maxAtFirstContact && !this.#hasAnswered;
+        if (isAbsent || errnoOf(error) !== 'BACKUP_TARGET_UNREACHABLE') return false;
+        this.#reportRepeat(error, began_ms);
+        return true;
+      },
+    });
+    if (read !== undefined) this.#options.reads?.succeeded(read);
+    return result;
+  }
+
+  #reportRepeat({ message }: Error, began_ms: number): void {
+    const now_ms = performance.now();
+    if (now_ms - began_ms < REPORT_MS.after || now_ms - this.#reported_ms < REPORT_MS.every) return;
+    this.#reported_ms = now_ms;
+    this.#options.onRepeat?.(`${message}; trying again`);
+  }
+
+  /** What another attempt may cure has the code BACKUP_TARGET_UNREACHABLE. */
+  async #attempt<Result>({ call, storedBytes }: S3Request<Result>, attempts: Attempts): Promise<Result | null> {
+    const { client, keys, route } = await this.#currentSession();
+    const skew_ms = client.config.systemClockOffset;
+    try {
+      const result = await call(client, { requestTimeout: Math.ceil(attempts.idle_ms) });
+      this.#hasAnswered = true;
+      return result;
+    } catch (cause) {
+      const { origin } = new URL(this.#bucketUrl(route));
+      const refusal = refusalOf(cause, [keys.sessionToken, keys.secretKey, keys.accessKey]);
+      if (refusal === null) throw this.#withoutAnswer(cause, origin, attempts);
       const { status, code } = refusal;
-      const failure = (): FolkmootError => explained(this.#location, origin, refusal);
-      const corrected = correctedRoute(route, answer, refusal, Date.now());
-      if (corrected !== null) {
-        this.#route = corrected;
-        throw passing(failure());
-      }
-      const hasBadKeys = BAD_KEYS.test(code) || (status === 403 && !wasRefused && !isSkewed(code));
+      const encryption = storedBytes === undefined ? undefined : this.#options.encryption;
+      const failure = explained(this.#location, origin, refusal, encryption);
+      const corrected = correctedRoute(route, refusal);
+      if (corrected !== null) this.#route = corrected;
+      const wasSkewed =
+        /Signature|AuthFailure/.test(code) && Math.abs(client.config.systemClockOffset - skew_ms) > SKEW_MS;
+      if (corrected !== null || wasSkewed) throw passing(failure);
+      const hasBadKeys = BAD_KEYS.test(code) || (status === 403 && !attempts.wereKeysRefused && !isSkewed(code));
       if (this.#keys.refused !== undefined && hasBadKeys) {
-        wasRefused = true;
+        attempts.wereKeysRefused = true;
         this.#keys.refused(keys);
         // Keys that rotate are waited for like a server that is away: their file may be half written, or be renewed late.
-        throw passing(failure());
+        throw passing(failure);
       }
       this.#hasAnswered ||= !isStray(refusal);
-      attemptsAtFirst = ATTEMPTS_AT_FIRST_CONTACT.stray;
+      attempts.maxAtFirstContact = ATTEMPTS_AT_FIRST_CONTACT.stray;
       if (status === 404 && code === 'NoSuchKey') return null;
-      throw failure();
-    };
-    return retry(PAUSES_MS, this.#observed(request, attempt), (error) => {
-      const isAbsent = ++attempts >= attemptsAtFirst && !this.#hasAnswered;
-      if (isAbsent || (error as FolkmootError).code !== 'BACKUP_TARGET_UNREACHABLE') throw error;
-    });
-  }
-
-  #observed<Result>({ method, key, query }: S3Request, attempt: () => Promise<Result>): () => Promise<Result> {
-    const { reads } = this.#options;
-    if (reads === undefined || method !== 'GET') return attempt;
-    const read = `${key}?${new URLSearchParams(query)}`;
-    return async () => {
-      try {
-        const result = await attempt();
-        reads.succeeded(read);
-        return result;
-      } catch (error) {
-        reads.failed(read, error);
-        throw error;
-      }
-    };
-  }
-
-  async #sign(
-    { method, key, query = {}, body }: S3Request,
-    { accessKey: accessKeyId, secretKey: secretAccessKey, sessionToken }: S3Keys,
-    route: Route,
-  ): Promise<HttpRequest> {
-    const encryption = method === 'PUT' ? this.#options.encryption : undefined;
-    const search = Object.entries(query)
-      .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
-      .join('&');
-    const url = `${this.#bucketUrl(route)}/${key.split('/').map(encodeURIComponent).join('/')}${search && `?${search}`}`;
-    const headers = {
-      'x-amz-content-sha256': createHash('sha256')
-        .update(body ?? '')
-        .digest('hex'),
-      // The server rejects what was damaged on the way.
-      ...(body && { 'content-md5': createHash('md5').update(body).digest('base64') }),
-      // A server refuses these on other requests.
-      ...(encryption && { 'x-amz-server-side-encryption': encryption.method }),
-      ...(encryption?.kmsKey && { 'x-amz-server-side-encryption-aws-kms-key-id': encryption.kmsKey }),
-    };
-    const datetime = new Date(Date.now() + route.skew_ms).toISOString().replace(/[:-]|\.\d+/g, '');
-    const scope = { region: route.region, service: 's3', datetime };
-    const keys = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
-    try {
-      const signed = await new AwsV4Signer({ method, url, headers, ...scope, ...keys }).sign();
-      return { method, url, headers: Object.fromEntries(signed.headers), body };
-    } catch {
-      // The signer's own error quotes the key.
-      const text = `${this.#location} cannot be used: a request cannot be signed`;
-      const cure =
-        'Look for a line break or another stray character in the keys, the session token, --s3-region and --s3-kms-key.';
-      throw new FolkmootError('BACKUP_TARGET_REFUSED', text, cure);
+      throw failure;
     }
+  }
+
+  #withoutAnswer(cause: unknown, origin: string, attempts: Attempts): FolkmootError {
+    if (errnoOf(cause) === 'ERR_INVALID_CHAR') return unsendable(this.#location);
+    const { idle_ms } = attempts;
+    const { why, isTimeout } = silenceOf(cause, idle_ms);
+    if (isTimeout) attempts.idle_ms = Math.max(idle_ms, Math.min(2 * idle_ms, IDLE_MS.max));
+    return unanswered(this.#location, origin, why);
+  }
+
+  async #currentSession(): Promise<Session> {
+    const { newAgents, s3Client } = await import('./s3-clients.ts');
+    const keys = await this.#keys.current();
+    const [last, route] = [this.#session, this.#route];
+    if (last?.route === route && isDeepStrictEqual(last.keys, keys)) return { ...last, keys };
+    this.#agents ??= newAgents();
+    const skew_ms = last?.client.config.systemClockOffset ?? 0;
+    this.#session = {
+      client: s3Client(this.#bucketUrl(route), route.region, keys, skew_ms, this.#agents),
+      keys,
+      route,
+    };
+    return this.#session;
   }
 }
 

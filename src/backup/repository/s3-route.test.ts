@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { refusalOf } from './s3-answers.ts';
+import { type Refusal, refusalOf } from './s3-answers.ts';
 import { correctedRoute } from './s3-route.ts';
 
 const NORTH = { 'x-amz-bucket-region': 'eu-north-1' };
@@ -23,7 +23,7 @@ test.each([
   ['https://s3.amazonaws.com', { 'x-amz-bucket-region': 'example.com/' }, undefined],
   ['https://s3.amazonaws.com', { location: 'https://example.com/k' }, undefined],
 ])('from %s a redirect with %j leads to %s', (endpoint, headers, expected) => {
-  const answer = { status: 307, headers, body: Buffer.alloc(0) };
-  const route = correctedRoute({ endpoint, region: 'us-east-1', skew_ms: 0 }, answer, refusalOf(answer, []), 0);
+  const refusal = refusalOf({ $response: { statusCode: 307, headers } }, []);
+  const route = correctedRoute({ endpoint, region: 'us-east-1' }, refusal as Refusal);
   expect(route?.endpoint).toBe(expected);
 });

@@ -1,16 +1,22 @@
 /** A bucket of an S3 server as a target. */
+import { hash } from 'node:crypto';
+import type { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import type { ListObjectsV2Output, ListObjectsV2Request, ServerSideEncryption } from '@aws-sdk/client-s3';
 import { FolkmootError } from '../../base/errors.ts';
-import { textOf } from './s3-http.ts';
+import { notABucket } from './s3-answers.ts';
 import { S3Requests } from './s3-requests.ts';
-import { ErrorAnswer, type Target } from './target.ts';
-import type { S3Options } from './types.ts';
+import type { Target } from './target.ts';
+import type { S3Encryption, S3Options } from './types.ts';
 
 const PAGE_KEYS_MAX = 1_000;
 
 export class S3Target implements Target {
   readonly location: string;
   readonly #requests: S3Requests;
+  readonly #bucket: string;
   readonly #prefix: string;
+  readonly #encryption: S3Encryption | undefined;
 
   constructor(location: string, options: S3Options) {
     const [bucket = '', ...folders] = location.slice('s3://'.length).split('/');
@@ -25,24 +31,39 @@ export class S3Target implements Target {
       );
     }
     this.location = location;
+    this.#bucket = bucket;
+    this.#encryption = options.encryption;
     this.#prefix = folders.map((folder) => (folder === '' ? '' : `${folder}/`)).join('');
     this.#requests = new S3Requests(location, bucket, options);
   }
 
   async write(name: string, body: Buffer): Promise<void> {
-    if ((await this.#requests.send({ method: 'PUT', key: this.#prefix + name, body })) === null) throw this.#noBucket();
+    const object = {
+      ...this.#objectOf(name),
+      Body: body,
+      // Every server knows this checksum, and Object Lock demands one.
+      ContentMD5: hash('md5', body, 'base64'),
+      ServerSideEncryption: this.#encryption?.method as ServerSideEncryption | undefined,
+      SSEKMSKeyId: this.#encryption?.kmsKey || undefined,
+    };
+    const answer = await this.#requests.send({
+      storedBytes: body.length,
+      call: (client, options) => client.putObject(object, options),
+    });
+    if (answer === null) throw notABucket(this.location);
   }
 
   read(name: string): Promise<Buffer | null> {
-    return this.#requests.send({ method: 'GET', key: this.#prefix + name });
+    return this.#requests.send({
+      read: name,
+      call: async (client, options) => buffer((await client.getObject(this.#objectOf(name), options)).Body as Readable),
+    });
   }
 
   async list(folder: string): Promise<Map<string, number>> {
     const sizes = new Map<string, number>();
-    for await (const page of this.#pages(folder)) {
-      for (const [object] of page.matchAll(/<Contents>.*?<\/Contents>/gs)) {
-        sizes.set((textOf(object, 'Key') ?? '').slice(this.#prefix.length), Number(textOf(object, 'Size')));
-      }
+    for await (const { Contents = [] } of this.#pages(folder)) {
+      for (const { Key = '', Size } of Contents) sizes.set(Key.slice(this.#prefix.length), Number(Size));
     }
     return sizes;
   }
@@ -50,13 +71,14 @@ export class S3Target implements Target {
   async names(folder: string, after: string, count_max: number): Promise<string[]> {
     const prefix = `${this.#prefix}${folder}/`;
     const range = {
-      'max-keys': String(Math.min(count_max, PAGE_KEYS_MAX)),
-      ...(after && { 'start-after': prefix + after }),
+      Delimiter: '/',
+      MaxKeys: Math.min(count_max, PAGE_KEYS_MAX),
+      ...(after && { StartAfter: prefix + after }),
     };
     const names: string[] = [];
-    for await (const page of this.#pages(folder, { delimiter: '/', ...range })) {
-      for (const [entry] of page.matchAll(/<(Contents|CommonPrefixes)>.*?<\/\1>/gs)) {
-        const name = (textOf(entry, 'Key') ?? textOf(entry, 'Prefix') ?? '').slice(prefix.length).replace(/\/$/, '');
+    for await (const { Contents = [], CommonPrefixes = [] } of this.#pages(folder, range)) {
+      for (const key of [...Contents.map(({ Key }) => Key), ...CommonPrefixes.map(({ Prefix }) => Prefix)]) {
+        const name = (key ?? '').slice(prefix.length).replace(/\/$/, '');
         if (name > after) names.push(name);
       }
       if (names.length >= count_max) break;
@@ -64,19 +86,18 @@ export class S3Target implements Target {
     return names.sort().slice(0, count_max);
   }
 
-  async *#pages(folder: string, range: Readonly<Record<string, string>> = {}): AsyncGenerator<string> {
+  async *#pages(folder: string, range: Partial<ListObjectsV2Request> = {}): AsyncGenerator<ListObjectsV2Output> {
     let token: string | undefined;
     do {
-      const query = {
-        'list-type': '2',
-        prefix: `${this.#prefix}${folder}/`,
-        ...range,
-        ...(token && { 'continuation-token': token }),
-      };
-      const page = String(await this.#requests.send({ method: 'GET', key: '', query }));
-      token = textOf(page, 'IsTruncated') === 'true' ? (textOf(page, 'NextContinuationToken') ?? '') : undefined;
-      // What is taken for a shorter list would have backups deleted.
-      if (!page.includes('</ListBucketResult>') || token === '') throw this.#noBucket();
+      const query = { Bucket: this.#bucket, Prefix: `${this.#prefix}${folder}/`, ...range, ContinuationToken: token };
+      const page = await this.#requests.send({
+        read: JSON.stringify(query),
+        call: (client, options) => client.listObjectsV2(query, options),
+      });
+      token = page?.IsTruncated ? (page.NextContinuationToken ?? '') : undefined;
+      // The client takes any XML for a listing, and what is taken for a shorter list would have backups deleted.
+      if (page === null || (page.IsTruncated ?? page.Name) === undefined || token === '')
+        throw notABucket(this.location);
       yield page;
     } while (token !== undefined);
   }
@@ -87,11 +108,10 @@ export class S3Target implements Target {
   }
 
   async remove(name: string): Promise<void> {
-    await this.#requests.send({ method: 'DELETE', key: this.#prefix + name });
+    await this.#requests.send({ call: (client, options) => client.deleteObject(this.#objectOf(name), options) });
   }
 
-  #noBucket(): FolkmootError {
-    const cure = 'Create the bucket first, and check --s3-endpoint.';
-    return new ErrorAnswer('BACKUP_TARGET_REFUSED', `${this.location} does not answer as a bucket does`, cure);
+  #objectOf(name: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#bucket, Key: this.#prefix + name };
   }
 }

@@ -47,6 +47,8 @@ interface S3Server {
   readonly encryption?: S3Encryption | undefined;
   /** Told of each attempt, since a read that fails is repeated for minutes before its caller hears of it. */
   readonly reads?: ReadObserver;
+  /** Gets a line for the operator, at most twice a minute, while a request is being repeated. */
+  readonly onRepeat?: (line: string) => void;
 }
 
 /** `read` is the same for all attempts at the same object or listing. */

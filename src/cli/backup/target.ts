@@ -7,6 +7,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { OptionValues } from '../../base/options.ts';
 import type { Schedule, TargetName } from '../../cluster/backup/schedules.ts';
 import { findPassword } from '../password.ts';
+import { tellNode } from './child-messages.ts';
 
 const ENCRYPTIONS = ['none', 'AES256', 'aws:kms', 'aws:kms:dsse'];
 
@@ -37,11 +38,18 @@ async function withServer(target: string, options: OptionValues, other: OtherSer
   const encryption = other.encryption
     ? encryptionOf('--standby-s3', other.encryption, other.kmsKey)
     : encryptionOf('--s3', options['s3-encryption'], other.kmsKey || options['s3-kms-key']);
+  const onRepeat = (line: string): void => reportRepeat(line, options.supervised);
   const s3 =
     endpoint && access
-      ? { endpoint, region, isVirtualHosted: options['s3-virtual-hosted'], encryption, ...access }
+      ? { endpoint, region, isVirtualHosted: options['s3-virtual-hosted'], encryption, onRepeat, ...access }
       : undefined;
   return { target, s3, passphrase: await passphraseOf(options) };
+}
+
+/** The child of a node writes to that node's log. */
+function reportRepeat(line: string, isSupervised: boolean): void {
+  if (isSupervised) void tellNode({ type: 'log', level: 'warn', line });
+  else process.stderr.write(`folkmoot: warning: ${line}\n`);
 }
 
 function encryptionOf(prefix: string, given: string | undefined, kmsKey: string | undefined): S3Encryption | undefined {
