@@ -4,7 +4,7 @@ import { Agent, type IncomingMessage, request } from 'node:http';
 import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 import { isIP } from 'node:net';
 import { isWithinMachine } from '../base/client-origin.ts';
-import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
+import { ERRORS, type ErrorCode, errnoOf, FolkmootError, messageOf } from '../base/errors.ts';
 import { formatAddress } from '../base/network.ts';
 import { plainAddress } from '../base/networks.ts';
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
@@ -347,8 +347,4 @@ function remoteError(parsed: unknown, fallback: string): FolkmootError {
     typeof error?.cause === 'string' ? error.cause : fallback,
     typeof error?.cure === 'string' ? error.cure : 'See the log of that node.',
   );
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

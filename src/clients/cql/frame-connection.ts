@@ -1,6 +1,7 @@
 /** A client's connection in version 4 of Cassandra's native protocol: start-up, log-in, and many requests at a time. */
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { messageOf } from '../../base/errors.ts';
 import { ByteReader } from '../../doors/cql/protocol/byte-reader.ts';
 import { ByteWriter } from '../../doors/cql/protocol/byte-writer.ts';
 import { type Frame, FrameFlag, FrameParser, HEADER_BYTES } from '../../doors/cql/protocol/frames.ts';
@@ -70,7 +71,7 @@ export class FrameConnection {
         this.#lose('the answer is not in the protocol of Cassandra', error);
       }
     });
-    this.#socket.on('error', (error) => this.#lose(error.message, error));
+    this.#socket.on('error', (error) => this.#lose(messageOf(error), error));
     this.#socket.on('close', () => this.#lose('the connection was closed'));
     this.ready = this.#start(options);
     // Whoever sends hears of it.

@@ -4,6 +4,7 @@
  * transaction block it rolls back by itself.
  */
 import { connect, type Socket } from 'node:net';
+import { messageOf } from '../../base/errors.ts';
 import type { Row } from '../../pg/server/local-server.ts';
 import { PostgresError, WireClient } from '../../pg/server/wire-client.ts';
 import { ConnectionLost } from '../connection-lost.ts';
@@ -73,5 +74,5 @@ async function rolledBack(client: WireClient | Error): Promise<WireClient | Erro
 
 /** In the socket's own words, if it had any. */
 function connectionLost(sent: boolean, error: Error): ConnectionLost {
-  return new ConnectionLost(sent, (error.cause instanceof Error ? error.cause : error).message, error);
+  return new ConnectionLost(sent, messageOf(error.cause instanceof Error ? error.cause : error), error);
 }

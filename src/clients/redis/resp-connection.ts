@@ -5,6 +5,7 @@
 
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { messageOf } from '../../base/errors.ts';
 import { ConnectionLost } from '../connection-lost.ts';
 import type { Identity } from '../identity.ts';
 
@@ -78,7 +79,7 @@ export class RespConnection {
         this.#lose((error as Error).message, error);
       }
     });
-    this.#socket.on('error', (error) => this.#lose(error.message, error));
+    this.#socket.on('error', (error) => this.#lose(messageOf(error), error));
     this.#socket.on('close', () => this.#lose('the connection was closed'));
     const { timeout_ms } = options;
     if (timeout_ms === undefined) return;

@@ -2,6 +2,7 @@
  * Requests from processes that are no members: a node that wants to join, and the command line. The hello is of kind guest;
  * after it each frame of the caller is a request and each frame back the reply to it, one at a time.
  */
+import { messageOf } from '../../base/errors.ts';
 import type { Connection } from '../../base/network.ts';
 import { FRAME_HEADER_BYTES, FrameBuffer } from './frame-buffer.ts';
 import { FrameParser, FrameProblem } from './frame-parser.ts';
@@ -88,7 +89,7 @@ export function guestCall(
         }),
       );
     };
-    connection.onClose = (error) => fail(error === null ? 'the connection was closed' : error.message);
+    connection.onClose = (error) => fail(error === null ? 'the connection was closed' : messageOf(error));
     connection.onData = (chunk) => {
       if (sent) {
         if (parser.push(chunk) !== FrameProblem.none) fail('the reply is too long');

@@ -16,6 +16,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
+import { messageOf } from '../../base/errors.ts';
 import type { Insertion } from '../../base/insertions.ts';
 import type { Connection } from '../../base/network.ts';
 import { tooOldFor } from '../cluster-version.ts';
@@ -296,11 +297,11 @@ export class PeerLink {
     const wasAccepted = this.#accepted;
     if (!wasAccepted) {
       const isPassing = error !== null && 'code' in error && error.code === 'ECONNREFUSED';
-      this.#reportTrouble(error === null ? 'closed during the handshake' : error.message, isPassing);
+      this.#reportTrouble(error === null ? 'closed during the handshake' : messageOf(error), isPassing);
       this.#addresses.failed();
     }
     this.#dropOutgoing();
-    this.#goDown(error === null ? 'the peer closed the connection' : error.message);
+    this.#goDown(error === null ? 'the peer closed the connection' : messageOf(error));
     this.#dialLater();
   }
 
@@ -368,7 +369,7 @@ export class PeerLink {
       if (this.#incoming !== connection) return;
       const wasUp = this.#up;
       this.#dropIncoming();
-      this.#goDown(error === null ? 'the peer closed the connection' : error.message);
+      this.#goDown(error === null ? 'the peer closed the connection' : messageOf(error));
       if (wasUp) this.#dialLater();
     };
     if (place !== null && !this.#accepted && this.#addresses.prefer(place)) this.#dropOutgoing();
