@@ -87,7 +87,10 @@ async function withWriter(
   work: (run: Run) => Promise<void>,
 ): Promise<void> {
   const { clusterId } = options.link;
-  const writer = await options.repository.openWriter(clusterId, generation);
+  const writer = await options.repository.openWriter(clusterId, generation, {
+    cluster: options.link,
+    warn: (line) => options.report(line, 'warning'),
+  });
   try {
     // Tells a new standby that what the target has from before this cluster's promotion is outdated.
     if (generation > 0) await options.repository.markPromoted({ generation, clusterId });

@@ -24,6 +24,7 @@ import type { ClusterView } from './view.ts';
  *    happened. A node of 0.6 would not answer the call, nor send its reading with the receipts.
  *  - The catalog request `REQUIRE_LOGINS`, which a metadata leader of 0.6 would answer without turning logins on.
  *  - A fifth argument of `@IMPORT`, with the producers of a stream, which a leader of 0.6 would refuse.
+ *  - Renewals of a backup's claim under new names (backup/repository/writer-lease.ts), whose end a backup of 0.6 would never see.
  *  - `user doors` for one door, which a node of 0.6 would not enforce. ACL SETUSER stores `Role.door` also at version 6, since 0.6 keeps
  *    the field, and a user without it would keep all doors for good.
  */

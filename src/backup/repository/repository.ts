@@ -81,7 +81,7 @@ export async function repositoryOn(
     markPromoted: (promotion) => markPromoted(target, promotion),
     checkHistory: checkExpected,
     checkDescribed: () => checkDescribed(target),
-    openWriter: (clusterId, generation) => Writer.open(files, clusterId, generation, index),
+    openWriter: (clusterId, generation, lease) => Writer.open(files, clusterId, generation, index, lease),
   };
 }
 

@@ -192,7 +192,14 @@ export interface Repository {
    * Throws WRONG_CLUSTER when the backups here are another cluster's, and BACKUP_IN_USE while another writer is alive.
    * It and the writer throw `Superseded` when the target is marked with a later generation.
    */
-  openWriter(clusterId: string, generation?: number): Promise<RepositoryWriter>;
+  openWriter(clusterId: string, generation?: number, lease?: LeaseOptions): Promise<RepositoryWriter>;
+}
+
+export interface LeaseOptions {
+  /** Read at each renewal, since the version rises while a backup runs. Without it, the claim is one that release 0.6 can outlast. */
+  readonly cluster?: { readonly clusterVersion: number };
+  /** Told when the claim cannot be renewed. */
+  readonly warn?: (line: string) => void;
 }
 
 export interface RepositoryWriter {

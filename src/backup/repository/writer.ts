@@ -11,7 +11,7 @@ import { claimedChains, prepareClaims } from './reader-claims.ts';
 import { chainsAhead, keptChains, mayDelete } from './retention.ts';
 import { FORK_SEALS, PAGE_SEALS } from './seal-search.ts';
 import { inBatches, sideBySide } from './target.ts';
-import type { NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal, SealRef } from './types.ts';
+import type { LeaseOptions, NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal, SealRef } from './types.ts';
 import { prepareWriters, removeAll, takenOver, WriterEpoch } from './writer-epoch.ts';
 import { nullIfDamaged, WriterLease } from './writer-lease.ts';
 
@@ -38,7 +38,13 @@ export class Writer implements RepositoryWriter {
   #current: string | undefined;
   #isIndexed = false;
 
-  static async open(files: Files, clusterId: string, generation = 0, index = new ChainIndex(files)): Promise<Writer> {
+  static async open(
+    files: Files,
+    clusterId: string,
+    generation = 0,
+    index = new ChainIndex(files),
+    options?: LeaseOptions,
+  ): Promise<Writer> {
     const seal = await newestReadableSeal(files, index);
     if (seal !== null && seal.clusterId !== clusterId) {
       throw new FolkmootError(
@@ -50,7 +56,7 @@ export class Writer implements RepositoryWriter {
     // Before the lease and the epoch, so that a writer that is superseded writes nothing.
     await prepareWriters(files.target, generation);
     await prepareClaims(files.target);
-    const lease = new WriterLease(files);
+    const lease = new WriterLease(files, options);
     await lease.take();
     try {
       return new Writer(files, index, clusterId, lease, await WriterEpoch.begin(files.target, index, generation));
@@ -100,7 +106,7 @@ export class Writer implements RepositoryWriter {
   }
 
   async commit({ parent, place = this.nextPlace(), ...content }: NewSeal): Promise<Seal> {
-    await sideBySide([this.#lease.check(), this.#checkParent(parent)]);
+    await sideBySide<unknown>([this.#lease.check(), this.#checkParent(parent)]);
     if (parent === null) await this.#checkFull(content);
     await this.#checkNotReplaced(content.clusterVersion ?? 0);
     const number = (parent?.number ?? 0) + 1;
