@@ -1,5 +1,5 @@
 /** Column masks, as users with different permissions see them. */
-import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { newRole } from '../../../cluster/access/role.ts';
 import { makeVerifier } from '../../../cluster/access/scram.ts';
 import { Native } from '../types/data-type.ts';
@@ -176,22 +176,10 @@ test("a user's function is a mask, and its errors tell no values", async () => {
   await root.run('ALTER TABLE own ALTER v DROP MASKED', 'DROP FUNCTION cut');
 });
 
-test('nothing about masks is stored below cluster version 5, and whoever got ALL then can still grant ALL', async () => {
-  const hold = (isHeld: boolean): void => {
-    door.rig.upgrade = isHeld ? { from: 4, waitsFor: [], heldBy: ['node-1'] } : undefined;
-    door.rig.version += 1;
-  };
-  onTestFinished(() => hold(false));
-  hold(true);
-  for (const text of [
-    'CREATE TABLE old (k int MASKED WITH DEFAULT PRIMARY KEY)',
-    'ALTER TABLE t ADD x int MASKED WITH DEFAULT',
-    'ALTER TABLE t ALTER w MASKED WITH DEFAULT',
-  ])
-    await expect(root.run(text)).rejects.toThrow('held at 4');
-  await root.run('GRANT ALL ON KEYSPACE m TO ann', 'GRANT UNMASK ON t TO ann');
-  await ann.run('CREATE TABLE old (k int PRIMARY KEY)');
-  hold(false);
+test('whoever has all permissions but those on masks can grant ALL', async () => {
+  await root.run('CREATE TABLE old (k int PRIMARY KEY)');
+  for (const permission of ['ALTER', 'DROP', 'SELECT', 'MODIFY', 'AUTHORIZE'])
+    await root.run(`GRANT ${permission} ON old TO ann`);
   await ann.run('GRANT ALL ON old TO bob');
   await expect(ann.run('GRANT UNMASK ON old TO bob')).rejects.toThrow('no UNMASK permission');
   for (const user of ['ann', 'bob']) expect((await root.run(`LIST ALL OF ${user}`)).join()).not.toContain('MASK');

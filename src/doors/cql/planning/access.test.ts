@@ -12,7 +12,6 @@ import { checkAccess } from './authorization.ts';
 import { executeRoleStatement, isRoleStatement } from './roles.ts';
 import { eachRow } from './row-cells.ts';
 
-const view = { version: 1, clusterId: '', self: 1, nodes: [], tablets: [] };
 let rig: SchemaRig;
 let access: AccessControl;
 beforeEach(async () => {
@@ -42,7 +41,7 @@ function run(text: string, user: string): Promise<string | string[]> {
   return new Promise((resolve, reject) => {
     try {
       checkAccess(access, requester, statement, 'ks', rig.schema);
-      executeRoleStatement(statement, { access, schema: rig.schema, view }, requester, 'ks', {
+      executeRoleStatement(statement, { access, schema: rig.schema }, requester, 'ks', {
         done: () => resolve('done'),
         rows: (columns, rowCount, bytes) => {
           const names: string[] = [];

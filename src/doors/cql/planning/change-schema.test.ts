@@ -28,7 +28,7 @@ class StillClock {
   }
 }
 
-function makeRig(upgrade?: ClusterView['upgrade']) {
+function makeRig() {
   const schema = new SchemaRig();
   const clock = new StillClock();
   const access = new AccessControl({ catalog: schema.catalog, clock, logger: silentLogger });
@@ -39,7 +39,6 @@ function makeRig(upgrade?: ClusterView['upgrade']) {
     self: 1,
     nodes: [],
     tablets: [tablet],
-    ...(upgrade && { upgrade }),
   };
   const warnings: string[] = [];
   const run = (text: string, user = ''): Promise<string> =>
@@ -180,14 +179,14 @@ test('who makes something may do everything with it; what is gone leaves no perm
   expect(access.roles.get('ben')?.permissions).toEqual({ data: ['CREATE'] });
 });
 
-test.each([4, 5])("a new table rewrites its maker's role only below cluster version 5: %i", async (from) => {
-  const { run, access, addRole, schema } = makeRig({ from, waitsFor: [] });
+test("a new table does not rewrite its maker's role", async () => {
+  const { run, access, addRole, schema } = makeRig();
   const stored = (): unknown => schema.catalog.section(ACCESS_SECTION).records.get('role/anna');
   await addRole(newRole('anna'));
   await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`);
   const before = stored();
   await run('CREATE TABLE t (a int PRIMARY KEY)', 'anna');
-  expect(stored() === before).toBe(from === 5);
+  expect(stored()).toBe(before);
   expect(access.isAllowed('anna', 'DROP', 'data/ks/t')).toBe(true);
   const anna = access.roles.get('anna');
   await addRole(newRole('ben'));

@@ -7,12 +7,10 @@ import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
-import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest, isReadOnlyError, readOnlyError } from '../errors.ts';
 import type { CreateIndex, CreateView, Statement as Syntax } from '../language/ast.ts';
 import { type DdlRequest, errorOfRefusal } from '../schema/ddl.ts';
-import { declaredMasks } from '../schema/ddl-masks.ts';
 import { findTable, type Index } from '../schema/model.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { replicationWarning } from '../schema/replication.ts';
@@ -76,10 +74,6 @@ async function carryOut(
   if (text.length > TEXT_LENGTH_MAX) {
     throw invalidRequest(`A statement on the schema has at most ${TEXT_LENGTH_MAX} characters`);
   }
-  if (declaredMasks(syntax).length > 0) {
-    const obstacle = versionObstacle(options.router.view(), ClusterVersion.v0_5, 'MASKED WITH');
-    if (obstacle !== null) throw invalidRequest(obstacle);
-  }
   if (syntax.kind === 'createFunction') await checkBody(syntax);
   if (syntax.kind.startsWith('create')) await removeStalePermissions(options.access, options.schema);
   const recordsWriteOrder = syntax.kind === 'createKeyspace' && isFormedForTimestamps(options.router.view());
@@ -98,9 +92,8 @@ async function carryOut(
     return null;
   }
   // The schema is changed by now: what goes wrong here must not look as if it were not.
-  await followChange(options.access, user, change, options.schema.schema, options.router.view()).catch(
-    (error: unknown) =>
-      sink.warn(`Permissions could not be changed with it: ${error instanceof Error ? error.message : String(error)}`),
+  await followChange(options.access, user, change, options.schema.schema).catch((error: unknown) =>
+    sink.warn(`Permissions could not be changed with it: ${error instanceof Error ? error.message : String(error)}`),
   );
   if (syntax.kind === 'createKeyspace' || syntax.kind === 'alterKeyspace')
     warnOfReplication(options, change.keyspace, sink);

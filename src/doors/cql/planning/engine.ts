@@ -370,11 +370,11 @@ export class Engine implements StatementEngine {
       sink.keyspace(syntax.keyspace);
     } else if (syntax.kind === 'describe') this.#describe(syntax, requester, keyspace, sink);
     else {
-      const { access, schema, router } = this.#options;
+      const { access, schema } = this.#options;
       const { user, remote: from } = requester;
       access.audit?.record({ event: 'statement', door: 'cql', user, from, text: withoutValues(text) });
       if (isRoleStatement(syntax))
-        executeRoleStatement(syntax, { access, schema: schema.schema, view: router.view() }, requester, keyspace, sink);
+        executeRoleStatement(syntax, { access, schema: schema.schema }, requester, keyspace, sink);
       else changeSchema(this.#options, { syntax, text, keyspace }, user, sink);
     }
   }

@@ -1,9 +1,6 @@
 /** Permissions that come and go with what they are on: who makes a keyspace or a table may do everything with it, and nobody keeps permissions on what is gone. */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
-import type { Grant } from '../../../cluster/access/access-records.ts';
 import { MASK_PERMISSIONS, type Permission, type Role } from '../../../cluster/access/role.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
-import type { ClusterView } from '../../../cluster/view.ts';
 import type { Schema } from '../schema/model.ts';
 import type { SchemaChange } from '../schema/schema-change.ts';
 
@@ -17,7 +14,6 @@ export async function followChange(
   user: string,
   change: SchemaChange,
   schema: Schema,
-  view: ClusterView,
 ): Promise<void> {
   const { target, keyspace, name } = change;
   if (target === 'TYPE') return;
@@ -37,19 +33,9 @@ export async function followChange(
     );
   } else if (change.change === 'CREATED' && user !== '') {
     const permissions = target === 'KEYSPACE' ? ON_KEYSPACES : isRoutine ? ON_ROUTINES : ON_TABLES;
-    const onMasks = !isRoutine && hasVersion(view, ClusterVersion.v0_5) ? MASK_PERMISSIONS : [];
-    await give(access, { name: user, resource, permissions: [...permissions, ...onMasks] }, view);
+    const onMasks = isRoutine ? [] : MASK_PERMISSIONS;
+    await access.grant({ name: user, resource, permissions: [...permissions, ...onMasks] });
   }
-}
-
-function give(access: AccessControl, grant: Grant, view: ClusterView): Promise<void> {
-  if (hasVersion(view, ClusterVersion.v0_5)) return access.grant(grant);
-  const { name, resource, permissions } = grant;
-  return access.change((roles) => {
-    const before = roles.get(name);
-    if (before === undefined) return [];
-    return [{ name, before, after: { ...before, permissions: { ...before.permissions, [resource]: permissions } } }];
-  });
 }
 
 /** Before something is made: a crash or a lost answer may have left permissions on an earlier thing of its name. */

@@ -13,8 +13,6 @@ import {
 } from '../../../cluster/access/role.ts';
 import { makeVerifier } from '../../../cluster/access/scram.ts';
 import { CatalogUnavailable, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
-import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
-import type { ClusterView } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest, isReadOnlyError, readOnlyError } from '../errors.ts';
 import type {
   AlterRole,
@@ -42,7 +40,6 @@ type RoleStatement =
 interface RoleContext {
   readonly access: AccessControl;
   readonly schema: Schema;
-  readonly view: ClusterView;
 }
 
 const KINDS: ReadonlySet<Statement['kind']> = new Set([
@@ -295,7 +292,7 @@ function changeMembership({ kind, role, grantee }: GrantRole, access: AccessCont
 function changePermissions(
   statement: GrantPermissions,
   asking: Asking,
-  { schema, view }: RoleContext,
+  { schema }: RoleContext,
   keyspace: string | null,
   sink: ResultSink,
 ): void {
@@ -303,7 +300,7 @@ function changePermissions(
   checkResource(resource, schema, asking.access);
   if (statement.kind === 'grantPermissions') refuseWiderGrant(statement, keyspace, schema);
   const permissions =
-    statement.kind === 'grantPermissions' ? granted(statement, resource, asking, view, sink) : statement.permissions;
+    statement.kind === 'grantPermissions' ? granted(statement, resource, asking) : statement.permissions;
   tell(
     asking.change('AUTHORIZE', roleIn(resource), (roles) => {
       const before = roles.get(statement.grantee);
@@ -326,23 +323,12 @@ function changePermissions(
   );
 }
 
-/**
- * Release 0.4 accepted the permissions on masks and left them out. So they are still left out below cluster version 5, and from a
- * GRANT ALL by a user who lacks them, as the owners of older tables do.
- */
-function granted(
-  { permissions, isAll }: GrantPermissions,
-  resource: string,
-  asking: Asking,
-  view: ClusterView,
-  sink: ResultSink,
-): Permission[] {
-  const given = permissions.filter((permission) => {
-    if (!MASK_PERMISSIONS.some((each) => each === permission)) return true;
-    const obstacle = versionObstacle(view, ClusterVersion.v0_5, `${permission} was not granted. It`);
-    if (obstacle !== null && !isAll) sink.warn(obstacle);
-    return obstacle === null && (!isAll || asking.isAllowed(permission, resource));
-  });
+/** GRANT ALL leaves out the permissions on masks that the user lacks, as do the owners of tables that are older than masks. */
+function granted({ permissions, isAll }: GrantPermissions, resource: string, asking: Asking): Permission[] {
+  const given = permissions.filter(
+    (permission) =>
+      !isAll || !MASK_PERMISSIONS.some((each) => each === permission) || asking.isAllowed(permission, resource),
+  );
   const role = roleIn(resource);
   for (const permission of given) {
     asking.mustBeAllowed(permission, resource);

@@ -48,7 +48,7 @@ function finishBatches(state: SealedState, log: number, tables: TablesBySpace): 
       const transaction = new QueuingTransaction(new LongKeys().over(state.begin(), slotFirst), context, slotFirst);
       const age_ms = logged_ms === undefined ? 0 : Math.min(Math.max(1, transaction.now_ms - logged_ms), AGE_UNKNOWN);
       const rows = new DeferredDeletions(transaction, slotFirst);
-      // It defers nothing more, since the cluster may have an older version.
+      // No client waits behind this transaction, so it defers no deletion.
       rows.keysLeft = Number.POSITIVE_INFINITY;
       try {
         doPart(rows, { kind: 'part', batch: { log, id, open: '' }, index, write, age_ms }, slotFirst);

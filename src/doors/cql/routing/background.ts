@@ -9,12 +9,10 @@ import { BACKUP_SECTION, isRestoring } from '../../../cluster/backup/records.ts'
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import { UNFENCED } from '../../../cluster/catalog/catalog.ts';
 import { isReadOnly } from '../../../cluster/catalog/standby-record.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { sectionsOf, type TabletView } from '../../../cluster/view.ts';
 import { Background, type NamedSweep, type Sweep } from '../../common/background.ts';
 import { PhaseWatch } from '../../common/phase-watch.ts';
 import { REST_MS } from '../../common/sweep-job.ts';
-import type { Remains } from '../rows/expire-row.ts';
 import type { DdlRequest } from '../schema/ddl.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { writeOrderOf } from '../schema/write-order.ts';
@@ -70,8 +68,6 @@ export class RowBackground extends Background {
       this.#planTelling();
     };
     this.#unwatch = [CQL_SECTION, BACKUP_SECTION].map((section) => this.#catalog.watch(section, changed));
-    // A migration waits for the cluster version.
-    this.#services.router.watchTablets({ viewChanged: this.#planTelling, written: () => undefined });
     this.#planTelling();
   }
 
@@ -131,11 +127,7 @@ export class RowBackground extends Background {
   /** A restore compares what it has loaded, so no row may move. */
   readonly #isRestoring = (): boolean => isRestoring(this.#catalog);
 
-  readonly #remains = (): Remains => {
-    const view = this.#services.router.view();
-    if (writeOrderOf(this.#catalog, view) === 'arrival') return 'nothing';
-    return hasVersion(view, ClusterVersion.v0_4) ? 'packed' : 'tombstones';
-  };
+  readonly #leavesTombstones = (): boolean => writeOrderOf(this.#catalog, this.#services.router.view()) !== 'arrival';
 
   protected sweepsOf(tablet: TabletView): readonly NamedSweep[] {
     const services = this.#services;
@@ -166,7 +158,7 @@ export class RowBackground extends Background {
       ['cql_batches', new BatchSweep(services, section)],
       ['cql_tombstones', new RecentDeletionSweep(clock, slotFirst)],
       ['cql_tombstones', new TombstoneSweep(tables, slotFirst)],
-      withViews('cql_expiry', new ExpirySweep(section, tables, this.#remains)),
+      withViews('cql_expiry', new ExpirySweep(section, tables, this.#leavesTombstones)),
       ['cql_expiry', new ExpiryCheck(section)],
       withViews(Woken.deletions, new DeletionSweep(tables, section), (id) => views.deleted(slotFirst, id)),
       ['cql_drop', drops],

@@ -207,18 +207,12 @@ class RunningBatch implements RowOwner {
       for (const half of halves) this.#send({ ...half, index }, age);
       return;
     }
-    const isGone = error !== null && isChangedMeanwhile(error);
-    if (isGone && age !== null) {
-      // As a leader of an earlier version answers, which knows no ages; others leave out what is gone.
-      this.#send({ index, slot, write }, null);
-      return;
-    }
     if (ending !== Ending.done && ending !== Ending.refused) {
       this.#tellIfLate();
       this.#services.clock.after(RETRY_DELAY_MS, () => this.#send({ index, slot, write }, age));
       return;
     }
-    if (!isGone) this.#error ??= error;
+    if (error !== null && !isChangedMeanwhile(error)) this.#error ??= error;
     if (operation.result?.applied === false) this.#hasYielded = true;
     this.#left -= 1;
     if (this.#left === 0) this.#finish();

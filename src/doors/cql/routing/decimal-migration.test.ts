@@ -1,6 +1,7 @@
 /** Tables that were made before cluster version 3, whose keys hold decimals as they were spelled. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { assert } from '../../../base/assert.ts';
+import type { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
 import { startDoor, type TestDoor } from '../conformance/test-door.test-support.ts';
 import type { WireClient } from '../conformance/wire-client.test-support.ts';
 import { isChangedMeanwhile } from '../errors.ts';
@@ -10,7 +11,8 @@ import { planModification } from '../planning/modification.ts';
 import { PrepareContext } from '../planning/prepare-context.ts';
 import { SelectPlan } from '../planning/select-plan.ts';
 import { writesOf } from '../planning/write-execution.ts';
-import type { DdlRequest } from '../schema/ddl.ts';
+import { type DdlRequest, serveSchema } from '../schema/ddl.ts';
+import { CQL_SECTION, type TableRecord } from '../schema/records.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import type { Evaluation } from '../types/value.ts';
 import { startCluster } from './cluster.test-support.ts';
@@ -43,13 +45,31 @@ function actAsOldRelease(): void {
     };
   });
   door.catalog.change = async (section, request) => {
-    const { type } = request as DdlRequest;
-    if (type === 'keysByValue') await upgraded;
-    return change(
-      section,
-      isOld && type === 'statement' ? { ...(request as DdlRequest), keysByValue: false } : request,
-    );
+    if ((request as DdlRequest).type === 'keysByValue') await upgraded;
+    return change(section, request);
   };
+  serveOldSchema(door.catalog, () => isOld);
+}
+
+/** Tables and views get no `byValue` while `isOld`. */
+function serveOldSchema(catalog: MemoryCatalog, isOld: () => boolean): void {
+  catalog.serve(CQL_SECTION, (request, records) => {
+    const reply = serveSchema(request, records);
+    if (!isOld() || (request as DdlRequest).type !== 'statement') return reply;
+    for (const [key, record] of records.entries('table/')) {
+      const { columns } = record as TableRecord;
+      if (!columns.some(({ byValue }) => byValue)) continue;
+      records.put(key, { ...(record as TableRecord), columns: columns.map(({ byValue: _, ...column }) => column) });
+    }
+    return reply;
+  });
+}
+
+async function oldRig(statement: string): Promise<SchemaRig> {
+  const rig = await SchemaRig.withKeyspace();
+  serveOldSchema(rig.catalog, () => true);
+  await rig.run(statement);
+  return rig;
 }
 
 beforeEach(async () => {
@@ -113,8 +133,7 @@ test('long elements and indexed values are found in every spelling', async () =>
 });
 
 test('what was planned with the old keys is planned again, and a part of a batch gets the new ones', async () => {
-  const rig = await SchemaRig.withKeyspace();
-  await rig.run('CREATE TABLE t (p int, c decimal, PRIMARY KEY (p, c))');
+  const rig = await oldRig('CREATE TABLE t (p int, c decimal, PRIMARY KEY (p, c))');
   const cluster = await startCluster(rig, 2, 1);
   const at = { bound: [] } as unknown as Evaluation;
   const context = (): PrepareContext => new PrepareContext(rig.schema, 'ks', []);
@@ -225,8 +244,7 @@ test.each([
   ['c = 5.0', 'before', 4],
   ['c <= 2', 'after', 1],
 ])('a part of a batch deletes %s as planned %s the migration', async (where, when, left) => {
-  const rig = await SchemaRig.withKeyspace();
-  await rig.run('CREATE TABLE t (p int, c decimal, d int, PRIMARY KEY (p, c, d))');
+  const rig = await oldRig('CREATE TABLE t (p int, c decimal, d int, PRIMARY KEY (p, c, d))');
   const cluster = await startCluster(rig, 2, 1);
   const at = { bound: [] } as unknown as Evaluation;
   const context = (): PrepareContext => new PrepareContext(rig.schema, 'ks', []);

@@ -1,20 +1,16 @@
 /** Decides which commands have to know of deferred deletions (rows/deferred-deletions.ts), so that the others pay next to nothing. */
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
-import type { Router } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { RowCommand, RowMutation } from '../rows/commands.ts';
 import { DeferredDeletions } from '../rows/deferred-deletions.ts';
 
 export class Deferrals {
-  readonly #router: Pick<Router, 'view'>;
   /** By the first slot of a section, the `lineage` in which it has none. */
   readonly #clear = new Map<number, object | undefined>();
   readonly #schema: { readonly version: number };
   #version = 0;
 
-  constructor(router: Pick<Router, 'view'>, schema: { readonly version: number }) {
+  constructor(schema: { readonly version: number }) {
     this.#schema = schema;
-    this.#router = router;
   }
 
   /** Null when the section has none, and the command cannot add one. */
@@ -29,8 +25,7 @@ export class Deferrals {
       if (deferred.pieceFrom('') !== undefined) return deferred;
       this.#clear.set(slotFirst, lineage);
     }
-    const mayDefer = deletesRanges(command) && hasVersion(this.#router.view(), ClusterVersion.v0_4);
-    return mayDefer ? new DeferredDeletions(stored, slotFirst, true) : null;
+    return deletesRanges(command) ? new DeferredDeletions(stored, slotFirst, true) : null;
   }
 
   added(slotFirst: number): void {

@@ -6,6 +6,7 @@ import { TABLE_SPACE_FIRST } from '../../../cluster/routing/key-spaces.ts';
 import { startDoor } from '../conformance/test-door.test-support.ts';
 import { DeferredDeletions } from '../rows/deferred-deletions.ts';
 import { spaceOfKey } from '../rows/layout.ts';
+import { Deferrals } from './deferrals.ts';
 import { DeletionSweep } from './deletion-sweep.ts';
 import { ViewCourier } from './views/courier.ts';
 
@@ -25,11 +26,9 @@ afterEach(() => {
   shrinkThresholds(null);
 });
 
-async function start(version: number, order: string) {
+async function start(order: string) {
   const door = await startDoor(2);
   onTestFinished(() => door.stop());
-  if (version < 4) door.rig.upgrade = { from: version, waitsFor: ['n2'] };
-  door.rig.version += 1;
   const client = await door.connect();
   for (const text of [...SCHEMA, `UPDATE system_views.settings SET value = '${order}' WHERE name = 'write_order'`])
     expect((await client.query(text))[0]).not.toMatch(/^error/);
@@ -63,7 +62,7 @@ it.each([
 ])('in the order of $order, with stamps: $isStamped', async ({ seed, order, isStamped }) => {
   const needed = ['keysAtOnce', 'keysPerStep', 'rowsAlwaysRead'].map((name) => `cql.delete.${name}`);
   for (let i = seed; !needed.every((name) => (shrunkThresholds()[name] ?? 99) < 5); i += 1) shrinkThresholds(i);
-  const [lazy, eager] = await Promise.all([start(4, order), start(3, order)]);
+  const [lazy, eager] = await Promise.all([start(order), start(order)]);
   const prng = new Prng(seed);
   const { run } = DeletionSweep.prototype;
   let steps = 0;
@@ -73,8 +72,13 @@ it.each([
   vi.spyOn(DeletionSweep.prototype, 'settle').mockReturnValue(false);
   vi.spyOn(ViewCourier.prototype, 'awaitDeletion').mockImplementation((_source, _id, waiter) => waiter.viewsCarried());
   const deferrals = vi.spyOn(DeferredDeletions.prototype, 'defer');
-  const compare = async (text: string, stamp?: number): Promise<void> =>
-    expect(await lazy.client.query(text, stamp), text).toEqual(await eager.client.query(text, stamp));
+  const compare = async (text: string, stamp?: number): Promise<void> => {
+    const answer = await lazy.client.query(text, stamp);
+    const undeferred = vi.spyOn(Deferrals.prototype, 'over').mockReturnValue(null);
+    const expected = await eager.client.query(text, stamp);
+    undeferred.mockRestore();
+    expect(answer, text).toEqual(expected);
+  };
   for (let step = 0; step < 180; step += 1) {
     const [table, k] = [prng.pick(['t', 'u', 'plain']), prng.below(2)];
     steps = prng.below(2);

@@ -3,7 +3,7 @@ import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import type { Budget } from '../../common/budget.ts';
-import { expireRow, type Remains } from '../rows/expire-row.ts';
+import { expireRow } from '../rows/expire-row.ts';
 import { firstKey, firstKeys } from '../rows/first-key.ts';
 import { partitionEnd, ROW_VALUE, slotOfKey, spaceOfKey } from '../rows/layout.ts';
 import { expiryBound, momentOfExpiryKey, rowOfExpiryKey, tombstoneHead } from '../rows/tablet-keys.ts';
@@ -18,12 +18,12 @@ export class ExpirySweep implements Sweep {
   due_ms: number | undefined;
   readonly #tablet: TabletRange;
   readonly #tables: TablesBySpace;
-  readonly #remains: () => Remains;
+  readonly #leavesTombstones: () => boolean;
   /** While it is behind: where it goes on, so that it does not pass over the entries that it has removed. */
   #from: ByteKey | undefined;
 
-  constructor(tablet: TabletRange, tables: TablesBySpace, remains: () => Remains) {
-    this.#remains = remains;
+  constructor(tablet: TabletRange, tables: TablesBySpace, leavesTombstones: () => boolean) {
+    this.#leavesTombstones = leavesTombstones;
     this.#tablet = tablet;
     this.#tables = tables;
   }
@@ -31,7 +31,7 @@ export class ExpirySweep implements Sweep {
   nextKeys(transaction: Transaction, budgetKeys: number): ByteKey[] {
     const keys = new Set<ByteKey>();
     const head = tombstoneHead(this.#tablet.slotFirst);
-    const leavesTombstones = this.#remains() !== 'nothing';
+    const leavesTombstones = this.#leavesTombstones();
     for (const row of this.#dueEntries(transaction, budgetKeys).map(rowOfExpiryKey)) {
       const table = this.#tables.tableOfSpace(spaceOfKey(row));
       if (table === undefined) continue;
@@ -45,13 +45,13 @@ export class ExpirySweep implements Sweep {
     const { slotFirst } = this.#tablet;
     const { now_ms } = transaction;
     const end = expiryBound(slotFirst, now_ms + 1);
-    const remains = this.#remains();
+    const leavesTombstones = this.#leavesTombstones();
     for (;;) {
       const due = this.#dueEntries(transaction, KEYS_AT_A_TIME.value);
       if (due.length === 0) break;
       for (const entry of due) {
         this.#from = entry;
-        if (!budget.spend(this.#expire(transaction, entry, remains))) return;
+        if (!budget.spend(this.#expire(transaction, entry, leavesTombstones))) return;
       }
     }
     // After any work it looks once more from the start: an entry may have been put before `from`.
@@ -71,12 +71,12 @@ export class ExpirySweep implements Sweep {
     return firstKeys(transaction, this.#from ?? expiryBound(slotFirst, 0), end, limit);
   }
 
-  #expire(transaction: Transaction, entry: ByteKey, remains: Remains): number {
+  #expire(transaction: Transaction, entry: ByteKey, leavesTombstones: boolean): number {
     const { slotFirst, slotLast } = this.#tablet;
     const row = rowOfExpiryKey(entry);
     const table = this.#tables.tableOfSpace(spaceOfKey(row));
     if (table !== undefined && slotOfKey(row) <= slotLast)
-      return expireRow(transaction, table, row, slotFirst, momentOfExpiryKey(entry), remains);
+      return expireRow(transaction, table, row, slotFirst, momentOfExpiryKey(entry), leavesTombstones);
     // With a table that was dropped the rows go too. A row of the other half of a divided section has an entry there.
     transaction.delete(entry);
     return 1;

@@ -122,21 +122,6 @@ describe('a logged batch whose node is gone', () => {
       if (other !== k) expect(rowsOf(other).select({ columns: ['v', 'w'] })).toEqual([[1, 1]]);
   });
 
-  it('is carried on by leaders of an earlier version, too', async () => {
-    await interrupted({ v: 1, w: 1 });
-    for (const [i, { id }] of cluster.tablets.entries()) cluster.setLeader(id, i % 2 === 0 ? 1 : 3);
-    let refusals = 0;
-    // Behind the header: version, and the kind that 6207b17 does not know.
-    cluster.refusalOf = (request) => {
-      if (request[10] !== 5) return null;
-      refusals += 1;
-      return Buffer.from('\x05\x22\x00unconfigured table: it was changed or dropped meanwhile', 'latin1');
-    };
-    await cluster.settle(10);
-    for (const k of keys()) expect(rowsOf(k).select({ columns: ['v', 'w'] })).toEqual([[1, 1]]);
-    expect(refusals).toBeGreaterThan(0);
-  });
-
   it('is carried on although a column and an index have gone', async () => {
     await rig.run('CREATE INDEX by_v ON t (v)');
     await interrupted({ v: 1, w: 1 });
@@ -201,7 +186,7 @@ it('a node that has started while a dropped table was swept asks for no schema t
   expect(restarted.schema.version).toBe(rig.schema.version);
 });
 
-it('progress of a sweep does not shut out a node of the first release, whose version it leaves alone', async () => {
+it('progress of a sweep does not shut out a node that has not heard of it', async () => {
   await rig.run('CREATE TABLE gone (k int PRIMARY KEY)');
   const { space } = rig.table('gone');
   await rig.run('DROP TABLE gone');

@@ -6,9 +6,11 @@ import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { startDoor } from '../conformance/test-door.test-support.ts';
 import { ExpiryEntries } from '../rows/expiry.ts';
 import { spaceBytes } from '../rows/layout.ts';
+import { StampCeilings } from '../rows/stamp-ceilings.ts';
 import { indexWorkHead, momentOfExpiryKey, Space, tombstoneHead } from '../rows/tablet-keys.ts';
 import { WrittenStamps } from '../rows/written-stamps.ts';
 import { afterPrefix } from '../types/key-format.ts';
+import { Deferrals } from './deferrals.ts';
 import { DeletionSweep } from './deletion-sweep.ts';
 import { keysRead } from './keys-read.test-support.ts';
 
@@ -20,12 +22,10 @@ const upTo = (count: number): string => Array.from({ length: count }, (_, i) => 
 
 afterEach(() => vi.restoreAllMocks());
 
-async function start(version = 4, tablets = 1) {
+async function start(tablets = 1) {
   const door = await startDoor(tablets);
   onTestFinished(() => door.stop());
   const { rig } = door;
-  if (version < 4) rig.upgrade = { from: version, waitsFor: ['n2'] };
-  rig.version += 1;
   const client = await door.connect();
   const run = async (text: string, stamp?: number): Promise<string[]> => {
     const [first, ...rows] = await client.query(text, stamp);
@@ -43,6 +43,9 @@ async function start(version = 4, tablets = 1) {
   return { ...door, run, elect, stored, rowKeys: () => stored(spaceBytes(TABLE_SPACE_FIRST), '\xff').length };
 }
 
+/** As for a deletion that overrides future timestamps, and in what old releases have stored. */
+const deferNothing = () => vi.spyOn(Deferrals.prototype, 'over').mockReturnValue(null);
+
 const longestRead = async (work: () => Promise<unknown>): Promise<number> => (await keysRead(work)).most;
 
 it.each([
@@ -50,7 +53,7 @@ it.each([
   { what: 'an index', schema: [INDEX], count: 4_000 },
   { what: 'a view', schema: [VIEW], count: 4_000 },
 ])('a partition with $what is deleted in short transactions, but for its newer row', async ({ schema, count }) => {
-  const { run, rowKeys } = await start(4, 2);
+  const { run, rowKeys } = await start(2);
   for (const text of schema) await run(text);
   await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(count)})`, 100);
   await run(`UPDATE t SET v = 1 WHERE k = 1 AND c = ${count - 5}`, 300);
@@ -99,15 +102,15 @@ it('a new leader reads only the beginning of a range that is deleted without a s
   expect(await run('SELECT c FROM t')).toEqual([]);
 });
 
-it('the high-water mark covers what was written before the upgrade, and goes with its table', async () => {
-  const { run, rig, clock, elect, stored } = await start(3);
+it('the high-water mark covers what was written without one, and goes with its table', async () => {
+  const { run, clock, elect, stored } = await start();
+  const unmarked = vi.spyOn(StampCeilings.prototype, 'writes').mockReturnValue();
   const marks = () => stored(`${spaceBytes(Space.records)}\0\0h`);
   const now_us = Math.floor(clock.wall_ms()) * 1_000;
   await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(5_100)})`, now_us);
   await run('UPDATE t SET v = 1 WHERE k = 1 AND c = 5099', now_us + 59_000_000);
   expect(marks()).toEqual([]);
-  rig.upgrade = undefined;
-  rig.version += 1;
+  unmarked.mockRestore();
   await run('UPDATE t SET v = 1 WHERE k = 1 AND c = 0', now_us);
   expect(marks()[0]?.[1].readBigInt64BE()).toBeGreaterThan(now_us + 59_000_000);
   await elect();
@@ -129,12 +132,13 @@ it("a new leader's deletion keeps a newer row that another node has written", as
 });
 
 it('a query passes over stale index entries in pieces', async () => {
-  const { run, clock, stored } = await start(3);
+  const { run, clock, stored } = await start();
+  deferNothing();
   await run(INDEX);
   await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(5_100)})`);
   clock.standStill = true;
   await run('DELETE FROM t WHERE k = 1 AND c < 5099');
-  expect(stored(`${spaceBytes(Space.records)}\0\0p`), 'nothing is deferred below version 4').toEqual([]);
+  expect(stored(`${spaceBytes(Space.records)}\0\0p`)).toEqual([]);
   const query = async () => expect(await run('SELECT c FROM t WHERE v = 1 LIMIT 1')).toEqual(['= 5099']);
   expect(await longestRead(query)).toBeLessThan(6_000);
 });
@@ -229,10 +233,11 @@ it('expiry entries that lie between others go when a full disk has room again, a
   await expect.poll(rowKeys, SOON).toBe(0);
 });
 
-it.each(['full disk', 'version 3'])(
+it.each(['full disk', 'not deferred'])(
   'rows that expire go as one range where there is no room for more: %s',
   async (why) => {
-    const { run, stored, rowKeys } = await start(why === 'version 3' ? 3 : 4);
+    const { run, stored, rowKeys } = await start();
+    if (why === 'not deferred') deferNothing();
     await run(`UPDATE t USING TTL 100000 SET v = 1 WHERE k = 1 AND c IN (${upTo(500)})`, 100);
     fillDisk(() => why === 'full disk');
     const deletions = vi.spyOn(LeaderTransaction.prototype, 'delete');
@@ -252,18 +257,15 @@ it('a collection that expires as a whole goes in pieces', async () => {
   expect(rowKeys()).toBe(0);
 });
 
-it.each([
-  { version: 4, parts: 2 },
-  { version: 3, parts: 31 },
-])('an expired row leaves $parts stamps at version $version, for its own cells only', async ({ version, parts }) => {
-  const { run, clock, stored, rowKeys } = await start(version);
+it('an expired row leaves two stamps, for its own cells only', async () => {
+  const { run, clock, stored, rowKeys } = await start();
   const columns = Array.from({ length: 30 }, (_, i) => `f${i}`);
   const insert = `INSERT INTO t (k, c, ${columns}) VALUES (1, 1, ${upTo(30)})`;
   await run(`ALTER TABLE t ADD (${columns.map((name) => `${name} int`)})`);
   await run(`${insert} USING TTL 100`, 200);
   clock.offset_ms += 101_000;
   await expect.poll(rowKeys, PATIENCE).toBe(0);
-  expect(stored(tombstoneHead(0)).at(-1)?.[1].length).toBe(6 + 12 * parts);
+  expect(stored(tombstoneHead(0)).at(-1)?.[1].length).toBe(6 + 12 * 2);
   await run(insert, 200);
   expect(await run('SELECT c FROM t')).toEqual([]);
   await run('UPDATE t SET v = 1 WHERE k = 1 AND c = 1', 100);
@@ -298,7 +300,7 @@ it('a door whose garbage is not yet due has no short timer left', async () => {
     };
     return { cancel };
   });
-  const { run } = await start(4, 2);
+  const { run } = await start(2);
   for (const text of [INDEX, VIEW]) await run(text);
   await run(`UPDATE t USING TTL 1000 SET v = 1, e = {1} WHERE k = 1 AND c IN (${upTo(10)})`);
   let quietLooks = 0;

@@ -1,5 +1,5 @@
 import * as fc from 'fast-check';
-import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Outcome } from '../../../tablet/operation.ts';
 import { ErrorCode } from '../errors.ts';
 import type { RowMutation, RowRead, RowWrite } from '../rows/commands.ts';
@@ -11,6 +11,7 @@ import { SchemaRig } from '../schema/schema.test-support.ts';
 import { Native } from '../types/data-type.ts';
 import { doPart } from './batch-log.ts';
 import { keysIn, startCluster, type TestCluster } from './cluster.test-support.ts';
+import { Deferrals } from './deferrals.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import type { PagePosition } from './paged-read.ts';
 import { Ending } from './row-context.ts';
@@ -433,9 +434,9 @@ describe('the background', () => {
     );
   });
 
-  it('removes entries of an index that a large deletion has left below cluster version 4', async () => {
-    cluster.upgrade = { from: 3, waitsFor: ['n2'] };
-    cluster.version += 1;
+  it('removes entries of an index that a large deletion has left which was not deferred', async () => {
+    const undeferred = vi.spyOn(Deferrals.prototype, 'over').mockReturnValue(null);
+    onTestFinished(() => undeferred.mockRestore());
     await rig.run('CREATE INDEX by_v ON t (v)');
     await cluster.settle(5);
     const rows = rowsOf(1);

@@ -3,7 +3,6 @@
  * (common/leader-operation.ts), and its result given to its owner. One object per command and nothing else, no promise and no closure.
  */
 
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { isStateFault } from '../../../storage/errors.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
@@ -23,7 +22,6 @@ import { LongKeys } from '../rows/long-keys.ts';
 import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
 import { writeRows } from '../rows/write.ts';
-import { stampAfter } from '../rows/write-rules.ts';
 import { beginBatch, doPart, endBatch, nextId } from './batch-log.ts';
 import { type Piece, readMigrated } from './decimal-migration.ts';
 import { changedRows, type QueuedCommand } from './partition-queues.ts';
@@ -293,11 +291,13 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   #stampFor(transaction: Transaction, write: RowWrite, slotFirst: number): WriteResult {
-    const { router, ceilings } = this.#services;
-    const { stamp, beats } = leaderStamp(transaction, this.#services.renewed(write), slotFirst, ceilings);
-    if (beats === undefined || hasVersion(router.view(), ClusterVersion.v0_4)) return { ...APPLIED, stamp, beats };
-    // Older nodes know one stamp for a batch and nothing else.
-    return { ...APPLIED, stamp: stampAfter(beats.last) };
+    const { stamp, beats } = leaderStamp(
+      transaction,
+      this.#services.renewed(write),
+      slotFirst,
+      this.#services.ceilings,
+    );
+    return { ...APPLIED, stamp, beats };
   }
 
   #beginBatch(transaction: Transaction, { parts }: BatchWrite, slotFirst: number): void {

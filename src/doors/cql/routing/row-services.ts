@@ -2,7 +2,6 @@
 
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId, Router } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { defectError } from '../defect.ts';
@@ -69,9 +68,8 @@ export class RowServices implements RowContext {
     this.deadline_ms = deadline_ms;
     this.slots = new TabletSlots(router);
     this.tables = new TablesBySpace(schema);
-    const keepsMarks = (): boolean => hasVersion(router.view(), ClusterVersion.v0_4);
-    this.ceilings = new StampCeilings({ tables: this.tables, slots: this.slots, keepsMarks });
-    this.deferrals = new Deferrals(router, this.tables);
+    this.ceilings = new StampCeilings({ tables: this.tables, slots: this.slots });
+    this.deferrals = new Deferrals(this.tables);
     this.batches = new BatchDriver(this);
     this.views = new ViewCourier(this);
     this.hotPartitions = new HotPartitions(clock);

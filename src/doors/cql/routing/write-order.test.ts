@@ -250,15 +250,6 @@ describe('a stamp from the future', () => {
     await answered;
     expect(await rows()).toEqual(['= 2 | null']);
   });
-
-  it('is beaten by the one stamp of a batch over several tablets below cluster version 4', async () => {
-    const { client, rows, rig } = await start();
-    rig.upgrade = { from: 3, waitsFor: ['n2'] };
-    rig.version += 1;
-    await client.query(`UPDATE t ${FUTURE} SET v = 2 ${ROW}`);
-    await client.batch(['INSERT INTO t (k, c, v) VALUES (3, 1, 1)', INSERT]);
-    expect(await rows('SELECT v, writetime(v) FROM t')).toEqual(Array(2).fill('= 1 | 4000000000000000001'));
-  });
 });
 
 describe('lifetimes', () => {

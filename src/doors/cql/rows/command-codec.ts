@@ -5,7 +5,7 @@
  *
  *   version u8 | kind u8 (read, write, batch, part, batchEnd, latePart, views, stamp) | the rest as the functions here have it
  *
- * A part whose batch was logged a while ago has a kind of its own: earlier versions refuse it, and get it once more without its age.
+ * A part whose batch was logged a while ago has a kind of its own, which carries its age.
  *
  * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`. With 4: the stamps that a write beats.
  */
@@ -196,7 +196,6 @@ function putRead(read: RowRead): void {
   if (read.nearest !== undefined) putNearest(read.nearest);
 }
 
-/** From cluster version 3 on. */
 function putNearest({ column, vector, similarity, count }: Nearest): void {
   putColumn(column);
   writer.cell(vector);

@@ -15,9 +15,6 @@ import { Part } from './tombstone-record.ts';
 import { Tombstones } from './tombstones.ts';
 import type { RowPlace } from './upsert.ts';
 
-/** What stands for expired cells: nothing in the order of arrival, else tombstones, which are packed from cluster version 4 on. */
-export type Remains = 'nothing' | 'tombstones' | 'packed';
-
 /** A row rests so long for each element that was read in vain. */
 const REST_MS_PER_ELEMENT = 10;
 /** Of one visit, unless more than that have to be passed over. */
@@ -36,14 +33,17 @@ const row = new StoredRow();
 const encoder = new RowEncoder();
 const keeper = new IndexKeeper();
 
-/** `entry_ms`: of the entry that has come due. Returns how many keys were looked at. */
+/**
+ * `entry_ms`: of the entry that has come due. `leavesTombstones`: false in the order of arrival, where nothing stands for expired cells.
+ * Returns how many keys were looked at.
+ */
 export function expireRow(
   transaction: Transaction,
   table: Table,
   key: ByteKey,
   slotFirst: number,
   entry_ms: number,
-  remains: Remains = 'nothing',
+  leavesTombstones = false,
 ): number {
   const place: RowPlace = { key, table, slotFirst };
   const stored = transaction.get(key + ROW_VALUE);
@@ -57,8 +57,8 @@ export function expireRow(
   const before = hasEntries(table) ? keeper.entriesOf(transaction, place, partition) : null;
   // Entries are made from the whole row, so it would be read again for each further visit.
   const elements = sortElements(transaction, key, before === null ? EXPIRED_MAX.value : Number.POSITIVE_INFINITY);
-  if (remains !== 'nothing') {
-    const tombstones = new Tombstones(transaction, slotFirst, partition, remains === 'packed');
+  if (leavesTombstones) {
+    const tombstones = new Tombstones(transaction, slotFirst, partition, true);
     const name = key.slice(partition.length);
     tombstones.leave(name + ROW_VALUE, expiredParts(transaction.now_ms));
     for (const [element, value] of elements.expired)

@@ -15,7 +15,6 @@ const NO_VALUE = Buffer.alloc(0);
 const CHECK_ASKED = Buffer.from([0]);
 export const CHECK_BEGUN = Buffer.from([1]);
 
-/** Older releases take it for the record of an index that was dropped, and delete it. */
 export function expiryCheckKey(slotFirst: number): ByteKey {
   return indexWorkKey(slotFirst, Space.expiry);
 }

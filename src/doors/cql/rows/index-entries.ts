@@ -7,7 +7,7 @@
  * rows. There is an entry for everything that is stored, expired or not; who reads an index looks at the rows themselves.
  *
  * In an index on a column of the partition key, a partition with static columns has one more entry, since it may have no rows: that of a row
- * without clustering, which is not there. The first version, which does not write it, passes it over.
+ * without clustering, which is not there.
  */
 
 import type { ByteKey } from '../../../storage/ordered-store.ts';

@@ -1,11 +1,9 @@
 import { afterEach, expect, it } from 'vitest';
 import { shrinkThresholds, shrunkThresholds } from '../../../base/thresholds.ts';
 import { keysRead } from '../routing/keys-read.test-support.ts';
-import type { Index } from '../schema/model.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import type { Operator, Predicate, RowRead } from './commands.ts';
 import { IndexRead } from './index-read.ts';
-import { ROW_AREA, SPACE_BYTES } from './layout.ts';
 import { TestTable, toWire } from './rows.test-support.ts';
 import { TestTablet } from './test-tablet.test-support.ts';
 
@@ -51,14 +49,6 @@ it('an index that is not ready is not used', async () => {
   const { t, is } = await start();
   for (const late of [is('late', '=', 399), is('late', '>', 398)])
     expect(t.select({ source: RING, columns: ['c'], filter: [is('a', '=', 1), late] })).toEqual([[399]]);
-});
-
-it('a piece of 0.4 that has ended with the entry of a static row is followed by all rows', async () => {
-  const { t, is } = await start();
-  const index = t.table.indexes.find(({ column }) => column === 'q') as Index;
-  const source = { ...RING, kind: 'index', index, predicate: is('q', '=', 1), partition: null } as const;
-  const after = { row: t.partition.slice(SPACE_BYTES) + ROW_AREA, partitionRows: -1 };
-  expect(t.page({ source, after }).rowCount).toBe(400);
 });
 
 it('a range with too many entries is tried by one piece, and scanned by the others', async () => {

@@ -4,7 +4,7 @@ import { isMultiCell } from '../types/data-type.ts';
 
 /**
  * `value`: in wire format. `writetime`: bigint, microseconds; `ttl`: int, seconds left. Of a column with cells of its own for its elements,
- * the latter two are lists. `key`, with a column of the partition key: `Position.row` of the row; from cluster version 3 on.
+ * the latter two are lists. `key`, with a column of the partition key: `Position.row` of the row.
  */
 export interface Wanted {
   readonly column: Column;

@@ -13,7 +13,6 @@ import type { Table } from '../schema/model.ts';
 import type { Cell } from '../types/composite.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { PartitionSource, Position, Predicate, RowPage, RowRead, Slice, TokenSource } from './commands.ts';
-import { isOfStatics } from './index-entries.ts';
 import { IndexRead, type StepReader } from './index-read.ts';
 import {
   compareRows,
@@ -487,8 +486,6 @@ class RowReader implements StepReader, NearestReader {
   /** The row that the step goes on from, if it is in this partition. Only the first partition of a step can have it. */
   #afterKeyIn(partition: ByteKey): ByteKey | null {
     const afterKey = this.hasAdvanced ? null : this.afterKey;
-    if (afterKey === null || !afterKey.startsWith(partition)) return null;
-    // Up to 0.4, a piece could end with the entry of a row without clustering, which is before all rows.
-    return isOfStatics(this.#read.table, afterKey, partition) ? rowKey(partition, null) : afterKey;
+    return afterKey?.startsWith(partition) ? afterKey : null;
   }
 }

@@ -4,7 +4,8 @@
  *
  *   1. What this node has written, kept in memory (written-stamps.ts).
  *   2. What was there when it began to lead. A section stores a high-water mark for each table, a little ahead of its writes. The first
- *      write at cluster version 4 creates it, and every leader that finds one keeps it up. Without it, stamps are at most
+ *      write creates it, and every leader keeps it up. Restored rows, and those of old releases, may have none.
+ *      Without it, stamps are at most
  *      `STAMP_AHEAD_MS_MAX` and a margin ahead of the last change of leader or schema (a restore changes the schema).
  *   3. Stamps further ahead, which the tablet notes when they are written (upsert.ts).
  */
@@ -30,8 +31,6 @@ const UNKNOWN = Number.POSITIVE_INFINITY;
 interface CeilingContext {
   readonly tables: { readonly version: number; tableOfSpace(space: number): Table | undefined };
   readonly slots: { sectionOf(slot: number): { readonly slotLast: number } | undefined };
-  /** Whether every node that may lead keeps marks up. */
-  keepsMarks(): boolean;
 }
 
 interface TablePlace {
@@ -66,7 +65,6 @@ export class StampCeilings {
     const mark = this.#markOf(transaction, place);
     this.#written.add(row, Number(stamp));
     if (mark.stored === UNKNOWN) {
-      if (!this.#context.keepsMarks()) return;
       mark.inherited = this.#isEmpty(transaction, place) ? 0 : latestUnnoted(transaction);
     } else if (stamp <= mark.stored) return;
     const raised = Math.ceil(Math.max(mark.inherited, Number(stamp), now_ms * 1_000)) + MARK_AHEAD_US;

@@ -24,7 +24,6 @@ test('they are found when the sweep has been there', async () => {
     async () => expect(await rows()).toEqual(['= 1 | 1 | 1', '= 1 | 2 | 1', '= 2 | null | 2', '= 3 | null | 3']),
     { timeout: 20_000 },
   );
-  // For an entry of the static row itself the first version, which may still lead tablets, gives all rows of the partition.
   const index = '\x00\x00\x01\x01';
   const entries = door.router
     .view()

@@ -44,7 +44,7 @@ export function createTable(statement: CreateTable, context: DdlContext): DdlRep
   }
   const table = newTable(statement, keyspace, given ?? context.uuid, typesIn(records));
   const record = withMasks(table, statement.columns, records);
-  const columns = context.keysByValue ? keyedByValue(record.columns, keyspace, typesIn(records)) : record.columns;
+  const columns = keyedByValue(record.columns, keyspace, typesIn(records));
   records.put(tableKey(keyspace, name), { ...record, columns, space: newSpace(records), version: records.nextVersion });
   return { change: 'CREATED', target: 'TABLE', keyspace, name };
 }

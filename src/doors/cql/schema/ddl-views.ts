@@ -60,7 +60,7 @@ export function createView(statement: CreateView, context: DdlContext): DdlReply
     name,
     id: context.uuid,
     space: newSpace(records),
-    columns: maskedLike(record, [...(context.keysByValue ? viewKeyedByValue(key, base) : key), ...others]),
+    columns: maskedLike(record, [...viewKeyedByValue(key, base), ...others]),
     nextColumnId: record.nextColumnId,
     counter: false,
     dropped: [],

@@ -29,8 +29,8 @@ export type DdlRequest =
       readonly keyspace: string | null;
       readonly uuid: string /** It makes a keyspace in a cluster whose default is the order of stamps. */;
       readonly recordsWriteOrder?: boolean;
-      /** Leaders of 0.3 and 0.4 make the keys of 0.2 without it. */
-      readonly keysByValue?: boolean;
+      /** Only a metadata leader of 0.6 reads it, and would key decimals by their spelling without it. */
+      readonly keysByValue?: true;
     }
   | { readonly type: 'writeOrder'; readonly order: WriteOrder }
   /** Rows in these slots that were there before the indexes or views (named by their spaces) are in them now. */
@@ -58,7 +58,6 @@ export function serveSchema(request: unknown, records: CatalogRecords): DdlReply
       return carryOut(asked.text, {
         records,
         keyspace: asked.keyspace ?? undefined,
-        keysByValue: asked.keysByValue === true,
         uuid: asked.uuid.replaceAll('-', '').toLowerCase(),
       });
     case 'indexesBuilt':

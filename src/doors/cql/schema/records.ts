@@ -59,11 +59,10 @@ export interface ColumnRecord {
   readonly kind: ColumnKind;
   readonly descending?: boolean;
   readonly optional?: true;
-  /** `Column.isKeyedByValue`; from cluster version 3 on. */
+  /** `Column.isKeyedByValue`. */
   readonly byValue?: true;
   /** As in `Column`. */
   readonly newerThan_us?: number;
-  /** From cluster version 5 on. */
   readonly mask?: Mask<string>;
 }
 
@@ -106,7 +105,7 @@ export interface TableRecord {
   readonly indexes: readonly IndexRecord[];
   /** The definition of a materialized view; values in hexadecimal digits. */
   readonly view?: ViewDefinition<string>;
-  /** As in `Table`; from cluster version 3 on. */
+  /** As in `Table`. */
   readonly unmigrated?: readonly SlotRange[];
   /** As in `Table`. */
   readonly isRestored?: true;

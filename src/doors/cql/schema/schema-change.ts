@@ -19,6 +19,4 @@ export interface DdlContext {
   readonly keyspace: string | undefined;
   /** A fresh one for what is made. */
   readonly uuid: string;
-  /** New tables and views get `Column.isKeyedByValue`. */
-  readonly keysByValue: boolean;
 }

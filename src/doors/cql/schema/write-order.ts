@@ -4,7 +4,6 @@
  * their clients' clocks have never mattered, and may be wrong.
  */
 import type { Catalog, CatalogRecords } from '../../../cluster/catalog/catalog.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { ClusterView } from '../../../cluster/view.ts';
 import { CQL_SECTION } from './records.ts';
 
@@ -14,13 +13,16 @@ export type WriteOrder = (typeof WRITE_ORDERS)[number];
 /** Its name in `system_views.settings`, and the key of its record. */
 export const WRITE_ORDER = 'write_order';
 
+/** Clusters that were formed at this cluster version or later begin in the order of timestamps. */
+const TIMESTAMPS_FORMED_VERSION = 3;
+
 export function writeOrderOf(catalog: Pick<Catalog, 'section'>, view: ClusterView): WriteOrder {
   const stored = catalog.section(CQL_SECTION).records.get(WRITE_ORDER) as WriteOrder | undefined;
   return stored ?? (isFormedForTimestamps(view) ? 'timestamp' : 'arrival');
 }
 
 export function isFormedForTimestamps({ formedVersion = 0 }: ClusterView): boolean {
-  return formedVersion >= ClusterVersion.v0_3;
+  return formedVersion >= TIMESTAMPS_FORMED_VERSION;
 }
 
 /** Writes the default of a new cluster down, so that a backup with keyspaces and without the record is known to be of an older one. */
