@@ -26,7 +26,7 @@ export const SEARCH_MUTATIONS: readonly Mutation[] = [
     'divided-section-is-counted-again',
     'redisSearch',
     'doors/redis/execution/search-run.ts',
-    'this.start(section, { ...kept, matches: 0 })',
+    'this.start(section, { ...progress, matches: 0 })',
     'this.start(section)',
   ),
   {

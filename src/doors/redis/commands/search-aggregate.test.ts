@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { CURSORS_MAX } from '../execution/aggregate-cursors.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
@@ -264,18 +263,4 @@ test('rights count for the index that an alias names when the change is made', a
     expect(await user.line(`FT.ALIASUPDATE ${alias} j`)).toContain(reply);
   }
   expect(await client.line('FT.ALIASLIST j')).toEqual(['b']);
-});
-
-test('aggregations and aliases wait until no node of 0.4 may return', async () => {
-  await client.last(`SELECT 1|${SHOP}`);
-  doors.cluster.upgrade = { from: ClusterVersion.v0_4, waitsFor: ['node-2'] };
-  doors.cluster.version += 1;
-  for (const line of [
-    'FT.AGGREGATE i *',
-    'MULTI|FT.AGGREGATE i *|EXEC',
-    'FT.CURSOR DEL i 1',
-    'FT.TAGVALS i tags',
-    'FT.ALIASADD a i',
-  ])
-    expect(String(await client.last(line)), line).toContain('cannot be used until all nodes');
 });

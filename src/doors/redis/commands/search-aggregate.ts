@@ -1,9 +1,7 @@
 /** The commands that run a pipeline over the matches of a search (search/aggregate/). */
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { AggregateRun } from '../execution/aggregate-run.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { ARGUMENT_BYTES_MAX, allMatches } from '../execution/search-run.ts';
-import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import type { Request } from '../protocol/request.ts';
@@ -15,9 +13,7 @@ import type { ClientConnection } from '../server/connection-view.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 import { changesAll } from './scripting.ts';
 import { open, openInDatabase, shared, wordsFrom } from './search.ts';
-import { allMatchesInDatabase, indexesOf } from './search-steps.ts';
-
-const FEATURE = 'aggregations';
+import { allMatchesInDatabase } from './search-steps.ts';
 
 function isConnected({ door, id }: ClientConnection): () => boolean {
   return () => door.clients.get(id) !== undefined;
@@ -50,13 +46,11 @@ export const aggregate = {
   flags: ['readonly'],
   checksRights: true,
   runInDatabase(context: CommandContext): void {
-    indexesOf(context).requireUpgraded(FEATURE, ClusterVersion.v0_5);
     const request = parse(context.request);
     if (request.cursor !== undefined) throw unsupported('WITHCURSOR in a transaction or script');
     replyInDatabase(context, planAggregation(openInDatabase(context), request));
   },
   start(connection: ClientConnection, given: Request, pending: PendingReply): void {
-    requireUpgraded(connection.door.router, FEATURE, ClusterVersion.v0_5);
     const request = parse(given);
     changesAll(pending, replyTo(connection, planAggregation(open(connection, given), request), request.cursor));
   },
@@ -72,7 +66,6 @@ export const cursor = {
   note: 'Any node serves a cursor to the user who made it. It ends with the node that made it.',
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     const { door, user, resp3, physicalDatabase } = connection;
-    requireUpgraded(door.router, FEATURE, ClusterVersion.v0_5);
     const args = new Arguments(wordsFrom(request, 1));
     const action = args.text('FT.CURSOR').toUpperCase();
     if (action !== 'READ' && action !== 'DEL') throw unsupported(`${quoted(action)} of FT.CURSOR`);
@@ -93,11 +86,9 @@ export const tagValues = {
   flags: ['readonly'],
   checksRights: true,
   runInDatabase(context: CommandContext): void {
-    indexesOf(context).requireUpgraded(FEATURE, ClusterVersion.v0_5);
     replyInDatabase(context, planTagValues(openInDatabase(context), context.request.string(2)));
   },
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
-    requireUpgraded(connection.door.router, FEATURE, ClusterVersion.v0_5);
     changesAll(pending, replyTo(connection, planTagValues(open(connection, request), request.string(2))));
   },
 } as const satisfies CommandSpec;

@@ -1,6 +1,4 @@
 /** Other names for search indexes. To change an alias, a user needs the rights to the index that it names and to the one that it will name. */
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
-import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
@@ -22,7 +20,6 @@ function aliasCommand(action: AliasChange['action'], summary: string): CommandSp
     flags: ['write', 'noscript'],
     start({ door, physicalDatabase: database, user }: ClientConnection, request: Request, pending: PendingReply): void {
       const { indexes } = door.executor;
-      requireUpgraded(door.router, 'aliases of search indexes', ClusterVersion.v0_5);
       if (request.length(1) > INDEX_NAME_BYTES_MAX)
         throw replyError(`ERR an alias has at most ${INDEX_NAME_BYTES_MAX} bytes`);
       const alias = request.string(1);

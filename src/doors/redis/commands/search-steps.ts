@@ -15,7 +15,7 @@ import type { IndexDefinition } from '../search/schema.ts';
 import type { Corpus } from '../search/scoring.ts';
 import type { SearchRequest } from '../search/search-request.ts';
 import { corpusOf, type Tally, tallyPiece } from '../search/statistics.ts';
-import { completePart, partsOfIndex } from '../search/tablet-parts.ts';
+import { completePart, partOfIndex } from '../search/tablet-parts.ts';
 import type { SearchIndexes } from '../server/search-indexes.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 
@@ -46,8 +46,7 @@ function corpusIn(place: PiecePlace, request: SearchRequest): Corpus {
 
 function* piecesInDatabase(context: CommandContext, request: SearchRequest, ranking?: Ranking): Generator<Piece> {
   const place = placeOf(context, request.schema.definition.id, { first: context.slot, last: context.slot });
-  const mayScore = indexesOf(context).format > 1 || request.newFeature !== undefined;
-  const corpus = request.isScored && mayScore ? corpusIn(place, request) : undefined;
+  const corpus = request.isScored ? corpusIn(place, request) : undefined;
   let progress: Progress = { matches: 0 };
   do {
     const piece = searchPiece(place, { request, progress, bound: ranking?.bound, corpus });
@@ -138,8 +137,8 @@ export const buildStep = {
     const indexes = indexesOf(context);
     const definition = indexes.definitions().find(({ id }) => id === context.request.string(3));
     const sections = definition === undefined ? [] : indexes.sectionsIn(rangeIn(context));
-    const { version, format } = indexes;
-    const wanted = sections.map((range) => ({ ...range, definition: definition as IndexDefinition, version, format }));
+    const { version } = indexes;
+    const wanted = sections.map((range) => ({ ...range, definition: definition as IndexDefinition, version }));
     buildParts(context.keyspace, wanted, new Allowance());
     context.reply.ok();
   },
@@ -151,10 +150,9 @@ export function countsIn(context: CommandContext, id: string, range: SlotRange):
   return indexesOf(context)
     .sectionsIn(range)
     .map((section) => {
-      const complete = completePart(transaction, id, section);
-      const part = complete ?? partsOfIndex(transaction, id, section)[0];
+      const part = partOfIndex(transaction, id, section);
       const { documents = 0, unfit = 0 } = part?.counts(transaction) ?? {};
-      return [documents, unfit, Number(complete !== undefined)];
+      return [documents, unfit, Number(completePart(transaction, id, section) !== undefined)];
     });
 }
 

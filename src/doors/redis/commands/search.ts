@@ -1,10 +1,8 @@
 /** The search commands. Any node answers for the whole database, on both ports. */
 
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { rangesByTablet, runOnRanges } from '../execution/fan-out.ts';
 import { purge, rangeOfDatabase, search } from '../execution/search-run.ts';
-import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { databaseOf } from '../keys/databases.ts';
 import { afterEffect, ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
@@ -74,10 +72,7 @@ export const create = {
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     const { door, physicalDatabase: database, user } = connection;
     const { indexes } = door.executor;
-    requireUpgraded(door.router, 'search indexes', ClusterVersion.v0_4);
     const schema = new Schema({ id: door.randomHex(ID_DIGITS), database, args: wordsFrom(request, 1) });
-    if (schema.fields.some(({ vector }) => vector?.isApproximate))
-      requireUpgraded(door.router, 'APPROXIMATE', ClusterVersion.v0_5);
     indexes.requireRights(schema, user, 'read');
     // What that step does not get done, the background does.
     const begin = () => onTablets(connection, schema, '@FT.BUILD').catch(() => undefined);

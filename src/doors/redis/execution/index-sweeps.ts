@@ -9,6 +9,7 @@ import type { Budget } from '../../common/budget.ts';
 import { Keyspace } from '../keys/keyspace.ts';
 import { buildParts, dropParts, unwantedParts } from '../search/building.ts';
 import type { IndexPart, PartHead } from '../search/index-part.ts';
+import { removeRetiredParts } from '../search/tablet-parts.ts';
 import type { SearchIndexes } from '../server/search-indexes.ts';
 
 export const INDEX_JOB = 'redis_indexes';
@@ -75,6 +76,7 @@ export class IndexSweeps {
   #removal(tablet: TabletView): Sweep {
     const agenda = new Agenda<IndexPart>();
     const run = (transaction: Transaction, budget: Budget): void => {
+      removeRetiredParts(transaction);
       const [cut, { version }] = [this.#cuts.get(tablet.id), this.#indexes];
       const unwanted = agenda.items([transaction.term, cut, version], () =>
         unwantedParts(transaction, this.#indexes.partsFor(tablet, cut?.at), version),
@@ -91,7 +93,7 @@ export class IndexSweeps {
       run: (transaction: Transaction, budget: Budget) => {
         cut = this.#cuts.get(tablet.id);
         keyspace.bind(transaction);
-        const wanted = agenda.items([transaction.term, cut, this.#indexes.version, this.#indexes.format], () =>
+        const wanted = agenda.items([transaction.term, cut, this.#indexes.version], () =>
           this.#indexes.partsFor(tablet, cut?.at),
         );
         buildParts(keyspace, wanted, budget);

@@ -3,7 +3,6 @@
  * other, and all sections side by side. Scores take a round before that, which counts the words of the query.
  */
 import { threshold } from '../../../base/thresholds.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -17,7 +16,6 @@ import type { SearchRequest } from '../search/search-request.ts';
 import { corpusOf, type Tally } from '../search/statistics.ts';
 import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import { askLeader } from './fan-out.ts';
-import { requireUpgraded } from './upgrade-gate.ts';
 
 /** From this offset on, the values of the results that are skipped would cost more than a second round. */
 const SKIPPED_MAX = 100;
@@ -95,8 +93,6 @@ class SearchRun {
   readonly #step: string;
   readonly #client: number | undefined;
   readonly #end_ms: number;
-  /** No leader is of release 0.4. */
-  readonly #isUpgraded: boolean;
   #corpus: Corpus | undefined;
   #hasFailed = false;
 
@@ -104,22 +100,17 @@ class SearchRun {
   constructor(door: DoorServices, request: SearchRequest, step: string, client?: number) {
     if (request.args.reduce((sum, word) => sum + word.length + 1, 0) > ARGUMENT_BYTES_MAX)
       throw replyError(`ERR the arguments of a search have at most ${ARGUMENT_BYTES_MAX} bytes`);
-    const { newFeature } = request;
-    if (newFeature !== undefined) requireUpgraded(door.router, newFeature.name, newFeature.since);
     this.#door = door;
     this.#request = request;
     this.#step = step;
     this.#client = client;
-    this.#isUpgraded = door.executor.indexes.format > 1;
     this.#end_ms = door.clock.monotonic_ms() + (request.timeout_ms || Number.POSITIVE_INFINITY);
   }
 
   async countWords(): Promise<void> {
     const { query, isScored, schema } = this.#request;
     this.#request.checkBoosts();
-    if (isScored && query.boosts.hasTag)
-      requireUpgraded(this.#door.router, '~ or $weight on a tag', ClusterVersion.v0_6);
-    if (!isScored || !this.#isUpgraded) return;
+    if (!isScored) return;
     const range = rangeOfDatabase(schema.definition.database);
     this.#corpus = corpusOf(query, query.words.length === 0 ? [] : await this.#tallies(range));
   }
@@ -168,11 +159,8 @@ class SearchRun {
   async step({ section, progress }: Walk, request: SearchRequest, ranking?: Ranking): Promise<Step> {
     const order = (): Order => ({ request, progress, bound: ranking?.bound, corpus: this.#corpus });
     const reply = await this.#ask(this.#step, section, () => encodeOrder(order()));
-    if (reply === undefined) {
-      // A cursor of release 0.4 does not hold for the halves.
-      const kept = this.#isUpgraded ? progress : { matches: 0 };
-      return { hits: [], matches: kept.matches, next: this.start(section, { ...kept, matches: 0 }) };
-    }
+    if (reply === undefined)
+      return { hits: [], matches: progress.matches, next: this.start(section, { ...progress, matches: 0 }) };
     const { hits, ...after } = decodePiece(reply);
     if (after.cursor === undefined) return { hits, matches: after.matches, next: [] };
     return { hits, matches: 0, next: [{ section, progress: after }] };

@@ -6,7 +6,7 @@ import type { Keyspace } from '../keys/keyspace.ts';
 import { extractDocument, type StoredKey } from './extraction.ts';
 import type { IndexPart, PartHead } from './index-part.ts';
 import { scanKeys } from './key-scan.ts';
-import { addPart, partsOf, partsOfIndex, removePart } from './tablet-parts.ts';
+import { addPart, partOfIndex, partsOf, removePart } from './tablet-parts.ts';
 
 /** What is read at once, before it is written. */
 const BATCH_KEYS = threshold('redis.indexedKeys', 32);
@@ -21,18 +21,14 @@ type Allowed = Pick<Budget, 'spend' | 'isSpent'>;
 export function buildParts(keyspace: Keyspace, wanted: PartHead[], budget: Allowed): void {
   const { transaction } = keyspace;
   for (let head = wanted.at(-1); head !== undefined && !budget.isSpent; head = wanted.at(-1)) {
-    const stored = partsOfIndex(transaction, head.definition.id, head);
-    const part = stored.find(({ format }) => format >= (head.format ?? 1)) ?? addPart(transaction, head);
+    const part = partOfIndex(transaction, head.definition.id, head) ?? addPart(transaction, head);
     let position = part.buildPosition(transaction);
     if (position !== undefined) {
       do position = buildBatch(keyspace, part, position, budget);
       while (position !== undefined && !budget.isSpent);
       part.setBuildPosition(transaction, position);
     }
-    if (position === undefined) {
-      for (const older of stored) if (older !== part) removePart(transaction, older);
-      wanted.pop();
-    }
+    if (position === undefined) wanted.pop();
     budget.spend();
   }
 }
@@ -59,9 +55,7 @@ function buildBatch(keyspace: Keyspace, part: IndexPart, from: string, budget: A
 
 /** `version`: of the catalog that says what is wanted. */
 export function unwantedParts(transaction: Transaction, wanted: readonly PartHead[], version: number): IndexPart[] {
-  const kept = new Set(
-    wanted.flatMap((head) => partsOfIndex(transaction, head.definition.id, head)).map(({ headKey }) => headKey),
-  );
+  const kept = new Set(wanted.map((head) => partOfIndex(transaction, head.definition.id, head)?.headKey));
   return partsOf(transaction).filter(({ headKey, head }) => !kept.has(headKey) && head.version <= version);
 }
 

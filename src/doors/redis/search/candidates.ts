@@ -28,7 +28,7 @@ const ENTRIES_PER_CONDITION = 1 / 32;
 /** After a piece in which the distances did not help, so many read all records. The bound may be closer by then. */
 const PLAIN_PIECES = threshold('redis.plainPieces', 16);
 
-/** Where a piece has ended. Release 0.4 goes on from `source` and `position`. Its own sources from 0 on are in the order of terms. */
+/** Where a piece has ended. */
 export interface Cursor {
   readonly source: number;
   readonly position: string;
@@ -52,9 +52,6 @@ type Way = 'records' | 'terms' | 'vectors' | 'alternatives';
 export const PART = -1;
 const KEYS = -2;
 const LISTED = -3;
-
-/** Whether a search goes on from it. Otherwise it begins, or begins anew. */
-export const isResumable = (cursor: Cursor | undefined): cursor is Cursor => cursor !== undefined && cursor.source < 0;
 
 /** It must not write. */
 export interface Visitor {
@@ -80,7 +77,7 @@ export class Candidates {
 
   /** Returns undefined at the end. */
   piece(cursor: Cursor | undefined): Cursor | undefined {
-    const from = isResumable(cursor) ? cursor : { source: PART, position: '' };
+    const from = cursor ?? { source: PART, position: '' };
     const { part } = this.#place;
     if (this.#request.keys !== undefined) return this.#listed(this.#request.keys, Number(from.position));
     if (from.source === KEYS) return this.#keys(from.position, from.floor ?? '');

@@ -8,7 +8,7 @@
  *
  * A value of NUMERIC is its `scoreBytes`, of GEO those of latitude and longitude, of VECTOR a `storedVector`.
  *
- * A part of format 2 keeps two records. In the main one, fields of type VECTOR have no values, and the fields are followed by as many again, which
+ * A part keeps two records. In the main one, fields of type VECTOR have no values, and the fields are followed by as many again, which
  * have the vocabularies of those of type TEXT. The second has nothing but the vectors.
  */
 import { assert } from '../../../base/assert.ts';
@@ -157,10 +157,10 @@ export class Document implements DocumentFacts {
   }
 
   /** This and the next two are for a document that was just extracted. */
-  hasSameRecord({ fields }: Schema, stored: Document, areVectorsApart: boolean): boolean {
+  hasSameRecord({ fields }: Schema, stored: Document): boolean {
     if (this.bytes.compare(stored.bytes, 0, HEADER_BYTES, 0, HEADER_BYTES) !== 0) return false;
     return fields.every((field) =>
-      areVectorsApart && field.vector ? this.has(field) === stored.has(field) : this.#hasSame(field, stored),
+      field.vector ? this.has(field) === stored.has(field) : this.#hasSame(field, stored),
     );
   }
 

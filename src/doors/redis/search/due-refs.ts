@@ -8,9 +8,8 @@ import { ENTRY_COST } from './entry-walk.ts';
 import type { IndexPart } from './index-part.ts';
 import { DUE_TERMS, firstTermNotDue } from './terms.ts';
 
-/** Undefined when a piece cannot list them, or the part's format does not. */
+/** Undefined when a piece cannot list them. */
 export function dueRefs({ transaction, now_ms }: Keyspace, part: IndexPart): ReadonlySet<string> | undefined {
-  if (part.format === 1) return undefined;
   const [refs, allowance, end] = [new Set<string>(), new Allowance(), firstTermNotDue(now_ms)];
   // The bounds are the same at every moment, so the read cache knows the answer and spares a seek.
   transaction.scan(part.entries + DUE_TERMS.lo, part.entries + DUE_TERMS.hi, false, (entry) => {

@@ -1,14 +1,14 @@
 /**
  * One index for the keys of a range of slots: a section (cluster/view.ts), or the slot of a database. A part is complete in itself,
- * and lies under the range's first slot. Format 1 is that of cluster version 4, and what format 2 adds is in brackets:
+ * and lies under the range's first slot. This is format 2; retired-parts.ts removes parts of format 1.
  *
- *   name   slot u16 | the index's id, 6 bytes | first u16 | last u16 [+ 8000]
- *   00000014 | name                              -> JSON: `PartHead`
+ *   name   slot u16 | the index's id, 6 bytes | first u16 | last u16 + 8000
+ *   00000014 | name                              -> JSON: `PartHead`, and `format`
  *   00000015 | name | 'b'                        -> the stored key at which the build goes on; absent when it is done
- *   00000015 | name | 'c'                        -> documents u48, unfit documents u48 [, words u48]
+ *   00000015 | name | 'c'                        -> documents u48, unfit documents u48, words u48
  *   00000015 | name | 'd' | ref                  -> document.ts
  *   00000015 | name | 't' | term | ref | length of ref u8  -> empty (terms.ts)
- *  [00000015 | name | 'v' | ref                  -> its vectors (document.ts)]
+ *   00000015 | name | 'v' | ref                  -> its vectors (document.ts)
  *
  * `ref` is the user key, or for a long one its start and its SHA-256.
  *
@@ -34,13 +34,9 @@ const SECOND_FORMAT_BIT = 0x8000;
 const COUNT_BYTES = 6;
 const EMPTY = Buffer.alloc(0);
 
-/** The newest first. */
-export const PART_FORMATS = [2, 1] as const;
-export type PartFormat = (typeof PART_FORMATS)[number];
+export const PART_FORMAT = 2;
 
 export interface PartHead extends SlotRange {
-  /** Release 0.4 leaves it out. */
-  readonly format?: PartFormat;
   readonly definition: IndexDefinition;
   /** Of the catalog's section when the part was made: an older one need not know the index. */
   readonly version: number;
@@ -73,18 +69,14 @@ export class IndexPart {
   readonly entries: ByteKey;
   /** Those of the records that have the vectors. */
   readonly vectors: ByteKey;
-  readonly format: PartFormat;
   /** How many documents this leader has changed. */
   writes = 0;
   readonly #data: ByteKey;
   readonly #hasVectorRecords: boolean;
 
   constructor(head: PartHead, schema: Schema) {
-    const { first, last, definition, format = 1 } = head;
-    const name =
-      Buffer.from(definition.id, 'hex').latin1Slice() +
-      u16(first) +
-      u16(format === 1 ? last : last + SECOND_FORMAT_BIT);
+    const { first, last, definition } = head;
+    const name = Buffer.from(definition.id, 'hex').latin1Slice() + u16(first) + u16(last + SECOND_FORMAT_BIT);
     // All parts of an index share one definition.
     this.head = { ...head, definition: schema.definition };
     this.schema = schema;
@@ -92,9 +84,8 @@ export class IndexPart {
     this.#data = slotKey(SEARCH_DATA_SPACE, homeSlot(first)) + name;
     this.documents = `${this.#data}d`;
     this.entries = `${this.#data}t`;
-    this.vectors = format === 1 ? this.documents : `${this.#data}v`;
-    this.format = format;
-    this.#hasVectorRecords = format > 1 && schema.fields.some(({ type }) => type === 'VECTOR');
+    this.vectors = `${this.#data}v`;
+    this.#hasVectorRecords = schema.fields.some(({ type }) => type === 'VECTOR');
   }
 
   /** Undefined when the part is complete. */
@@ -112,7 +103,7 @@ export class IndexPart {
     return {
       documents: bytes?.readUIntBE(0, COUNT_BYTES) ?? 0,
       unfit: bytes?.readUIntBE(COUNT_BYTES, COUNT_BYTES) ?? 0,
-      words: this.format === 1 ? 0 : (bytes?.readUIntBE(2 * COUNT_BYTES, COUNT_BYTES) ?? 0),
+      words: bytes?.readUIntBE(2 * COUNT_BYTES, COUNT_BYTES) ?? 0,
     };
   }
 
@@ -138,19 +129,14 @@ export class IndexPart {
     const ref = refOf(key);
     const before = this.record(transaction, ref);
     if (before === undefined && document === undefined) return 0;
-    const isSame = before !== undefined && document?.hasSameRecord(this.schema, before, this.format > 1) === true;
+    const isSame = before !== undefined && document?.hasSameRecord(this.schema, before) === true;
     const after = isSame ? document : document && this.#indexable(document, before);
     if (this.#hasVectorRecords) {
       const stored = before && transaction.get(this.vectors + ref);
       replace(transaction, this.vectors + ref, stored, after?.vectorRecord(this.schema));
     }
     if (isSame) return 0;
-    replace(
-      transaction,
-      this.documents + ref,
-      before?.bytes,
-      this.format > 1 ? after?.mainRecord(this.schema) : after?.bytes,
-    );
+    replace(transaction, this.documents + ref, before?.bytes, after?.mainRecord(this.schema));
     const added = this.#termsOf(after);
     const removed = [...this.#termsOf(before)].filter((term) => !added.delete(term));
     const entryOf = (term: string): ByteKey => this.entries + term + ref + String.fromCharCode(ref.length);
@@ -172,19 +158,18 @@ export class IndexPart {
   #termsOf(document: Document | undefined): Set<string> {
     if (document === undefined) return new Set();
     const terms = termsOf(this.schema, document);
-    if (this.format > 1) addExpiryTerms(terms, document);
+    addExpiryTerms(terms, document);
     return terms;
   }
 
   #count(transaction: Transaction, before: Document | undefined, after: Document | undefined): void {
-    const wordsOf = (document: Document | undefined): number =>
-      (this.format > 1 && document?.wordCount(this.schema)) || 0;
+    const wordsOf = (document: Document | undefined): number => document?.wordCount(this.schema) ?? 0;
     const moreWords = wordsOf(after) - wordsOf(before);
     if (before?.isUnfit === after?.isUnfit && moreWords === 0) return;
     const { documents, unfit, words } = this.counts(transaction);
     const change = (isUnfit: boolean): number =>
       Number(after?.isUnfit === isUnfit) - Number(before?.isUnfit === isUnfit);
-    const counts = [documents + change(false), unfit + change(true), ...(this.format > 1 ? [words + moreWords] : [])];
+    const counts = [documents + change(false), unfit + change(true), words + moreWords];
     const bytes = Buffer.allocUnsafe(counts.length * COUNT_BYTES);
     for (const [at, count] of counts.entries()) bytes.writeUIntBE(count, at * COUNT_BYTES, COUNT_BYTES);
     transaction.put(`${this.#data}c`, bytes);

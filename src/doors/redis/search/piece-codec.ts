@@ -1,7 +1,4 @@
-/**
- * A piece of a search between nodes: the order for it is JSON, and what it has found is RESP. Release 0.4 passes over the corpus and the
- * scores, and is sent neither. Release 0.5 passes over the sampled field, and gives all documents.
- */
+/** A piece of a search between nodes: the order for it is JSON, and what it has found is RESP. */
 import { writeTree } from '../protocol/reply-tree.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import { arrayElements, bulkPayload } from '../protocol/resp-reader.ts';

@@ -1,7 +1,7 @@
 /** One piece of a search, in one transaction on one range of slots. It takes a short way through the entries where there is one. */
 import { scoreOfBytes } from '../collections/element-keys.ts';
 import { findAlternatives } from './alternatives.ts';
-import { Candidates, type Cursor, isResumable } from './candidates.ts';
+import { Candidates, type Cursor } from './candidates.ts';
 import { countMatches } from './counting.ts';
 import type { PiecePlace, TrustedPlace } from './document-reader.ts';
 import { dueRefs } from './due-refs.ts';
@@ -33,8 +33,7 @@ export interface Piece extends Progress {
   readonly hits: readonly Hit[];
 }
 
-export function searchPiece(place: PiecePlace, given: Order): Piece {
-  const order = isResumable(given.progress.cursor) ? given : { ...given, progress: { matches: 0 } };
+export function searchPiece(place: PiecePlace, order: Order): Piece {
   const { part, keyspace } = place;
   const due = part && mayBeShort(order) ? dueRefs(keyspace, part) : undefined;
   return part && due ? byEntries({ ...place, part, due }, order) : byCandidates(place, order);

@@ -1,7 +1,6 @@
 /** What a search reads, and what happens between its pieces. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { DerivedStates } from '../../../tablet/derived-states.ts';
 import { LongWork } from '../../../tablet/long-work.ts';
 import { QuantizedVectors } from '../../common/vectors/quantization.ts';
@@ -14,7 +13,6 @@ import { IndexPart } from './index-part.ts';
 import { blobOf, isWithinEdits } from './model.test-support.ts';
 import { toUtf8 } from './words.ts';
 
-const WAIT = { timeout: 20_000 };
 const { limit_bytes } = gatheringMemory;
 let doors: TestDoors;
 let client: RawClient;
@@ -45,11 +43,6 @@ async function readsOf(work: () => Promise<unknown>): Promise<{ result: unknown;
   const values = step.mock.calls.map(([value]) => value?.length ?? 0);
   step.mockRestore();
   return { result, keys: values.length, bytes: values.reduce((sum, each) => sum + each, 0) };
-}
-
-function holdVersion(isHeld: boolean): void {
-  doors.cluster.upgrade = isHeld ? { from: ClusterVersion.v0_4, waitsFor: ['node-2'] } : undefined;
-  doors.cluster.version += 1;
 }
 
 test('the best match comes first, also in a transaction and on a late page', async () => {
@@ -129,12 +122,9 @@ test('a long list of rare words is tested on its candidates alone', async () => 
   expect([result, keys < 100]).toEqual([[1, '{p}1000'], true]);
 });
 
-test('only a field that says APPROXIMATE is searched so, from cluster version 5 on', async () => {
+test('only a field that says APPROXIMATE is searched so', async () => {
   const shape = 'TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2';
   const create = `FT.CREATE i SCHEMA v VECTOR HNSW 6 ${shape} v AS w VECTOR FLAT 8 ${shape} APPROXIMATE TRUE`;
-  holdVersion(true);
-  expect(await client.line(create)).toMatch(/^-ERR APPROXIMATE .* 0\.5/);
-  holdVersion(false);
   expect(String(await client.last(`${create}|FT.INFO i`))).toContain('approximate,TRUE');
   await fill(100, "'v', struct.pack('<f', i)");
   const likely = vi.spyOn(QuantizedVectors.prototype, 'likelyBounds');
@@ -173,39 +163,6 @@ test('a wide range is counted exactly beside a writer, by a leader that forgets,
   let pieces = 0;
   vi.spyOn(SearchIndexes.prototype, 'isSection').mockImplementation(() => ++pieces < 4);
   expect(await count()).toEqual([4_500]);
-}, 60_000);
-
-test('an index of cluster version 4 answers while it is rebuilt, and is then removed', async () => {
-  const formats = () =>
-    [...doors.cluster.entries()].flatMap(([key, value]) => (key[3] === '\x14' ? JSON.parse(String(value)).format : []));
-  holdVersion(true);
-  await client.line('FT.CREATE i SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2');
-  await fill(1_500, "'v', struct.pack('<f', i), 't', string.rep('w' .. math.floor(i / 3) .. ' ', 1 + i % 3)");
-  const answers = async () => [await search('w1'), await search('*=>[KNN 1 @v $b]', 'PARAMS 2 b', blobOf([77]))];
-  expect(await answers()).toEqual([
-    [3, '{p}3', '{p}4', '{p}5'],
-    [1, '{p}77'],
-  ]);
-  expect([await search('w1', 'WITHSCORES'), formats()]).toEqual([
-    expect.stringMatching(/^-ERR WITHSCORES .* 0\.5/),
-    [1],
-  ]);
-
-  const stuck = vi.spyOn(IndexPart.prototype, 'buildPosition').mockImplementation(function (this: IndexPart) {
-    return this.format === 1 ? undefined : '';
-  });
-  holdVersion(false);
-  await client.last('FT.CREATE j PREFIX 1 x SCHEMA t TEXT|FT.DROPINDEX j');
-  await expect.poll(() => formats().sort(), WAIT).toEqual([1, 2]);
-  await client.line('DEL {p}77');
-  const expected = [
-    [3, '{p}5', '{p}4', '{p}3'],
-    [1, '{p}76'],
-  ];
-  expect(await answers()).toEqual(expected);
-  stuck.mockRestore();
-  await expect.poll(formats, WAIT).toEqual([2]);
-  expect(await answers()).toEqual(expected);
 }, 60_000);
 
 test('a fuzzy word skips no word that fits it', () => {

@@ -12,7 +12,6 @@
  *
  * A stop word is parsed as undefined, and counts as not written.
  */
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { replyError } from '../protocol/errors.ts';
 import { quoted, unsupported } from './arguments.ts';
 import { boostsOf, withScoredTags } from './boosts.ts';
@@ -22,9 +21,7 @@ import {
   type Condition,
   type Measure,
   type NamedDistance,
-  type NewFeature,
   NOTHING,
-  newer,
   type Query,
   type QueryWord,
   type WordForm,
@@ -95,7 +92,6 @@ class QueryParser {
   #depth = 0;
   #weighsVector = false;
   readonly #distances: NamedDistance[] = [];
-  #newFeature: NewFeature | undefined;
   readonly #queryWords: QueryWord[] = [];
 
   constructor(schema: Schema, text: QueryText, options: QueryOptions) {
@@ -120,12 +116,7 @@ class QueryParser {
       size: this.#size,
       distances: this.#distances,
       words: this.#queryWords,
-      newFeature: this.#newFeature,
     };
-  }
-
-  #uses(name: string, since: ClusterVersion): void {
-    this.#newFeature = newer(this.#newFeature, { name, since });
   }
 
   #expression(ends = ENDS): Parsed {
@@ -155,7 +146,6 @@ class QueryParser {
     if (distanceName !== undefined) throw unsupported('YIELD_DISTANCE_AS without VECTOR_RANGE');
     this.#depth -= 1;
     if (weight === undefined) return parsed;
-    this.#uses('$weight', ClusterVersion.v0_5);
     // As in Redis, a condition has one weight, the last that it is given.
     return parsed && { kind: 'weighted', part: parsed.kind === 'weighted' ? parsed.part : parsed, weight };
   }
@@ -183,7 +173,6 @@ class QueryParser {
   }
 
   #optional(): Parsed {
-    this.#uses('the optional term ~', ClusterVersion.v0_5);
     const part = this.#unary();
     return part && { kind: 'optional', part };
   }
@@ -194,7 +183,6 @@ class QueryParser {
     if (signs.length > EDITS_MAX) text.fail();
     text.expect(signs);
     if (word.length > FUZZY_BYTES_MAX) throw replyError(`ERR a fuzzy word has at most ${FUZZY_BYTES_MAX} bytes`);
-    this.#uses('fuzzy matching with %', ClusterVersion.v0_5);
     const fuzzy = new FuzzyWord(word, signs.length);
     return this.#wordOf(() => [fuzzy]);
   }
@@ -238,7 +226,6 @@ class QueryParser {
   }
 
   #filter({ option, name, values }: Filter): Condition {
-    this.#uses(option, ClusterVersion.v0_6);
     this.#count();
     const text = new QueryText(`${values.join(' ')}]`, this.#options.parameters, false);
     const bracket = clauses.bracket(text);
@@ -310,7 +297,6 @@ class QueryParser {
   }
 
   #phrase(text: QueryText): Condition {
-    if (text.next === "'") this.#uses('a phrase in single quotes', ClusterVersion.v0_6);
     const phrase = text.inQuotes();
     if (text.next === '*') throw unsupported(QUOTED_PATTERN);
     if (phrase === '') return this.#empty();
@@ -378,7 +364,6 @@ class QueryParser {
       throw replyError(`ERR Property ${quoted(name)} specified more than once`);
     if (this.#distances.length >= DISTANCES_MAX)
       throw replyError(`ERR a query names at most ${DISTANCES_MAX} distances`);
-    if (this.#distances.length > 0) this.#uses('more than one named distance', ClusterVersion.v0_6);
     if (this.#schema.field(name) !== undefined)
       throw replyError(`ERR Property ${quoted(name)} already exists in schema`);
     this.#distances.push({ ...measure, name });

@@ -1,5 +1,4 @@
 /** A parsed query. Fields are resolved, parameters are put in, and texts are folded as their field's are. */
-import type { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Position } from '../geo/geohash.ts';
 import type { FuzzyWord } from './fuzzy.ts';
 import type { Field } from './schema.ts';
@@ -65,23 +64,12 @@ export interface Boosts {
   readonly isIdle: boolean;
 }
 
-/** Every leader parses a search itself, and those of older releases refuse this or read it in another way. */
-export interface NewFeature {
-  readonly name: string;
-  readonly since: ClusterVersion;
-}
-
-export const newer = (a: NewFeature | undefined, b: NewFeature | undefined): NewFeature | undefined =>
-  (a?.since ?? 0) > (b?.since ?? 0) ? a : b;
-
 export interface Query {
   readonly condition: Condition;
   /** The number of conditions in it. */
   readonly size: number;
   readonly words: readonly QueryWord[];
   readonly boosts: Boosts;
-  /** The newest of its features. */
-  readonly newFeature: NewFeature | undefined;
   /** The distances that results carry, each under its name. That of KNN is the last. */
   readonly distances: readonly NamedDistance[];
   /** KNN: only so many of the matches count, those with the least distance. */

@@ -51,7 +51,7 @@ export class Ranking {
   readonly size: number;
   readonly #request: SearchRequest;
   readonly #order: Order;
-  /** By key: a document may come twice from alternatives.ts, and from a leader of release 0.4. */
+  /** By key: a document may come twice from alternatives.ts. */
   #hits = new Map<string, Hit>();
   #bytes = 0;
 

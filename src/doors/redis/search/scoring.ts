@@ -65,9 +65,8 @@ interface Scored {
 export function scoreOf({ schema, query, scorer }: Scored, candidate: Candidate, corpus: Corpus): number {
   const ofWord = (word: QueryWord): number => {
     const count = candidate.weightedCount(word) ?? 0;
-    // A node of release 0.5 counts no tags.
-    const frequency = corpus.frequencies[word.ordinal];
-    return count > 0 && frequency !== undefined ? scorer.ofWord(count, frequency, corpus, candidate) : 0;
+    const frequency = corpus.frequencies[word.ordinal] as number;
+    return count > 0 ? scorer.ofWord(count, frequency, corpus, candidate) : 0;
   };
   const ofPart = (part: Condition): number | undefined => of(part) ?? (candidate.isOverworked ? 0 : undefined);
   /** Undefined when it does not match. */

@@ -1,10 +1,9 @@
 /** The arguments of FT.SEARCH. */
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { compilePath, type JsonPath } from '../json/json-path.ts';
 import { replyError } from '../protocol/errors.ts';
 import { Arguments, quoted, unsupported } from './arguments.ts';
 import { type Plan, plansOf } from './plan.ts';
-import { type NewFeature, newer, type Query } from './query.ts';
+import type { Query } from './query.ts';
 import { type Filter, parseQuery } from './query-parser.ts';
 import type { Field, Schema } from './schema.ts';
 import { DEFAULT_SCORER, SCORERS, type Scorer } from './scoring.ts';
@@ -52,8 +51,6 @@ export class SearchRequest {
   readonly isByScore: boolean;
   /** Scores are needed, for the order or the reply. */
   readonly isScored: boolean;
-  /** The newest of its features. */
-  newFeature: NewFeature | undefined;
   scorer = DEFAULT_SCORER;
   hasScores = false;
   hasContent = true;
@@ -97,7 +94,6 @@ export class SearchRequest {
     const { nearest, words, boosts } = this.query;
     this.isByScore = this.sortBy === undefined && nearest === undefined && (words.length > 0 || boosts.isIdle);
     this.isScored = this.count > 0 && (this.isByScore || this.hasScores);
-    this.newFeature = newer(this.query.newFeature, this.newFeature);
   }
 
   /** For those who use the scores, which an aggregation does only with ADDSCORES. Throws `ReplyError`. */
@@ -129,7 +125,6 @@ export class SearchRequest {
 
   #option(args: Arguments): void {
     const option = args.text('').toUpperCase();
-    if (option === 'WITHSCORES' || option === 'SCORER') this.newFeature = { name: option, since: ClusterVersion.v0_5 };
     if (option === 'NOCONTENT') this.hasContent = false;
     else if (option === 'WITHSCORES') this.hasScores = true;
     else if (option === 'SCORER') this.scorer = scorerOf(args);

@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { LongWork } from '../../../tablet/long-work.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
@@ -239,7 +238,7 @@ test.for([
     expect(await search(query, options, target)).toEqual([1, 'a', ['d', distance]]);
 });
 
-test('a query names several distances, from cluster version 6 on', async () => {
+test('a query names several distances', async () => {
   const shape = 'VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2';
   await client.line(`FT.CREATE i SCHEMA v ${shape} w ${shape}`);
   for (const [key, v, w] of [
@@ -260,12 +259,9 @@ test('a query names several distances, from cluster version 6 on', async () => {
   expect(await run(`(${range('v', 'x')})=>[KNN 2 @w $b AS y]`, 'SORTBY x RETURN 2 x y')).toEqual([2, 'a', a, 'b', b]);
   expect(await run(both, 'APPLY @x+@y AS z SORTBY 1 @z MAX 1', 'FT.AGGREGATE')).toEqual([2, [...b, 'z', '5']]);
   expect(await run(`${both} ${range('w', 'x')}`, 'NOCONTENT')).toMatch(/^-ERR Property `x` specified more than once/);
-  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['node-2'] };
-  doors.cluster.version += 1;
-  expect(await run(both, 'NOCONTENT')).toMatch(/^-ERR more than one named distance.* 0\.6/);
 });
 
-test('GEOFILTER and FILTER narrow a search, from cluster version 6 on', async () => {
+test('GEOFILTER and FILTER narrow a search', async () => {
   await client.last('FT.CREATE i SCHEMA p GEO n NUMERIC t TEXT|HSET a p 25,65 n 1 t x|HSET b p 25,65.01 n 2 t y');
   await client.line('HSET c p 3,4 n 3 t x');
   const near = 'NOCONTENT GEOFILTER p 25 65 5 km';
@@ -274,9 +270,6 @@ test('GEOFILTER and FILTER narrow a search, from cluster version 6 on', async ()
   expect(await search('*', `${near} FILTER n (1 +inf`)).toEqual([1, 'b']);
   for (const wrong of ['p 25 65 5', 'p 25 65 5 parsec', 'p 25 95 5 km', 'p 25 65] 5 km', 'n 25 65 5 km DIALECT 2'])
     expect(await search('*', `GEOFILTER ${wrong}`), wrong).toMatch(/^-ERR /);
-  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['node-2'] };
-  doors.cluster.version += 1;
-  expect(await search('*', near)).toMatch(/^-ERR GEOFILTER.* 0\.6/);
 });
 
 test('a word that has the term of a stem is not counted for that stem', async () => {
@@ -322,12 +315,6 @@ test.for([
   expect(await client.last(`FT.CREATE i SCHEMA t TEXT|${line}`)).toMatch(
     new RegExp(`^-ERR .*${name}.* is not supported`),
   );
-});
-
-test('no index is made while a node of 0.3 may return', async () => {
-  doors.cluster.upgrade = { from: ClusterVersion.v0_3, waitsFor: ['node-2'] };
-  doors.cluster.version += 1;
-  expect(await client.line('FT.CREATE i SCHEMA t TEXT')).toMatch(/^-ERR .*search indexes/);
 });
 
 test('SORTABLE implies UNF in a JSON document, and where case cannot be ignored', async () => {
@@ -376,17 +363,13 @@ describe('boosts and quotes', () => {
     expect(await search(query, 'DIALECT 2')).toContain(reason);
   });
 
-  test.for([ClusterVersion.v0_5, undefined])('apostrophes separate words, with an upgrade from %s', async (from) => {
-    doors.cluster.upgrade = from && { from, waitsFor: ['node-2'] };
-    doors.cluster.version += 1;
+  test('apostrophes separate words', async () => {
     await client.call('HSET', 'd', 't', "John's dog isn't here", 'kind', "it's");
     for (const query of ["isn't John's", "John's | Mary's", `@t:(John's) @kind:{"it's"}`])
       expect(await search(query, 'NOCONTENT DIALECT 2'), query).toEqual([1, 'd']);
   });
 
   test('a boost is no obstacle where nothing is scored', async () => {
-    doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['node-2'] };
-    doors.cluster.version += 1;
     for (const query of ['red ~@n:[2 2]', 'red ~@offer:{yes}']) {
       const reply = await client.call('FT.AGGREGATE', 'i', query, ...'GROUPBY 0 REDUCE COUNT 0 AS all'.split(' '));
       expect.soft(reply, query).toEqual([1, ['all', '3']]);
@@ -398,11 +381,7 @@ describe('boosts and quotes', () => {
     expect(await client.call(...nearest, 'WITHSCORES')).toContain('$weight');
   });
 
-  test('what leaders of 0.5 would read in another way waits for the upgrade', async () => {
-    doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['node-2'] };
-    doors.cluster.version += 1;
-    expect(await search('~@offer:{yes}', 'DIALECT 2')).toMatch(/^-ERR .* on a tag.* 0\.6/);
-    expect(await search("'wool red' ~red", 'DIALECT 2')).toMatch(/^-ERR .*single quotes.* 0\.6/);
+  test('an optional condition leaves out no match', async () => {
     expect(await keysOf('@kind:{fruit} ~wool')).toEqual(['a', 'b']);
     expect(await search('~@offer:{yes} ~@n:[1 1]', 'SORTBY n NOCONTENT DIALECT 2')).toEqual([3, 'a', 'b', 'c']);
   });

@@ -52,13 +52,7 @@ export function tallyPiece(place: PiecePlace, request: SearchRequest, before: Ta
   const { documents, words } = part.counts(keyspace.transaction);
   if (documents < Math.min(SMALL_PART.documents, forms.length / SMALL_PART.formsPerDocument))
     return ofDocuments(place, request, empty, undefined);
-  // The first format has no count of words, so its first documents stand for all.
-  const sample =
-    part.format === 1
-      ? ofDocuments(place, new SearchRequest(request.schema, ['*']), { ...empty }, undefined)
-      : undefined;
-  const estimate = sample && (documents * sample.words) / Math.max(1, sample.documents);
-  return ofEntries(keyspace.transaction, part, forms, { ...empty, documents, words: estimate ?? words });
+  return ofEntries(keyspace.transaction, part, forms, { ...empty, documents, words });
 }
 
 function ofDocuments(

@@ -6,10 +6,11 @@ import type { SlotRange } from '../keys/databases.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
 import { extractDocument, type StoredKey } from './extraction.ts';
-import { IndexPart, PART_FORMATS, type PartHead } from './index-part.ts';
+import { IndexPart, PART_FORMAT, type PartHead } from './index-part.ts';
+import { type RetiredPart, removeRetiredPart, retiredPart } from './retired-parts.ts';
 import { Schema } from './schema.ts';
 
-/** Those of one range of slots, by their format and the id of their index. */
+/** Those of one range of slots, by the id of their index. */
 interface PartsOfRange extends SlotRange {
   readonly parts: Map<string, IndexPart>;
 }
@@ -17,7 +18,12 @@ interface PartsOfRange extends SlotRange {
 /** By `nameOf` their range. */
 type Parts = Map<number, PartsOfRange>;
 
-const byLineage = new WeakMap<object, Parts>();
+interface StoredParts {
+  readonly ranges: Parts;
+  readonly retired: RetiredPart[];
+}
+
+const byLineage = new WeakMap<object, StoredParts>();
 /** By the index's id. A node has many parts of each index. */
 const schemas = new Map<string, Schema>();
 const SCHEMAS_MAX = 4_096;
@@ -37,44 +43,50 @@ const nameOf = ({ first, last }: SlotRange): number => first * 2 * SLOT_COUNT + 
 function enter(ranges: Parts, part: IndexPart): void {
   const { first, last, definition } = part.head;
   const range = ranges.get(nameOf(part.head)) ?? { first, last, parts: new Map() };
-  range.parts.set(part.format + definition.id, part);
+  range.parts.set(definition.id, part);
   ranges.set(nameOf(range), range);
 }
 
-function rangesOf(transaction: Transaction): Parts {
+function storedParts(transaction: Transaction): StoredParts {
   const { lineage } = transaction;
   const known = lineage && byLineage.get(lineage);
   if (known !== undefined) return known;
-  const ranges: Parts = new Map();
+  const stored: StoredParts = { ranges: new Map(), retired: [] };
   const { slotFirst = 0, slotLast = SLOT_COUNT } = transaction;
   const end = slotKey(SEARCH_PARTS_SPACE, Math.min(slotLast + 1, SLOT_COUNT));
-  transaction.scan(slotKey(SEARCH_PARTS_SPACE, slotFirst), end, false, (_key, value) => {
-    const head = JSON.parse(value.toString()) as PartHead;
-    enter(ranges, new IndexPart(head, schemaOf(head.definition)));
+  transaction.scan(slotKey(SEARCH_PARTS_SPACE, slotFirst), end, false, (key, value) => {
+    const head = JSON.parse(value.toString()) as PartHead & { readonly format?: number };
+    if (head.format === PART_FORMAT) enter(stored.ranges, new IndexPart(head, schemaOf(head.definition)));
+    else stored.retired.push(retiredPart(key, head));
     return true;
   });
-  if (lineage !== undefined) byLineage.set(lineage, ranges);
-  return ranges;
+  if (lineage !== undefined) byLineage.set(lineage, stored);
+  return stored;
+}
+
+const rangesOf = (transaction: Transaction): Parts => storedParts(transaction).ranges;
+
+export function removeRetiredParts(transaction: Transaction, { retired } = storedParts(transaction)): void {
+  while (retired.length > 0) removeRetiredPart(transaction, retired.pop() as RetiredPart);
 }
 
 export function partsOf(transaction: Transaction): IndexPart[] {
   return [...rangesOf(transaction).values()].flatMap(({ parts }) => [...parts.values()]);
 }
 
-/** The newest first. There are two while a part of an older format is being replaced. */
-export function partsOfIndex(transaction: Transaction, id: string, range: SlotRange): IndexPart[] {
-  const parts = rangesOf(transaction).get(nameOf(range))?.parts;
-  return PART_FORMATS.flatMap((format) => parts?.get(format + id) ?? []);
+export function partOfIndex(transaction: Transaction, id: string, range: SlotRange): IndexPart | undefined {
+  return rangesOf(transaction).get(nameOf(range))?.parts.get(id);
 }
 
 export function completePart(transaction: Transaction, id: string, range: SlotRange): IndexPart | undefined {
-  return partsOfIndex(transaction, id, range).find((part) => part.buildPosition(transaction) === undefined);
+  const part = partOfIndex(transaction, id, range);
+  return part?.buildPosition(transaction) === undefined ? part : undefined;
 }
 
 /** It is yet to be built. */
 export function addPart(transaction: Transaction, head: PartHead): IndexPart {
   const part = new IndexPart(head, schemaOf(head.definition));
-  transaction.put(part.headKey, Buffer.from(JSON.stringify(head)));
+  transaction.put(part.headKey, Buffer.from(JSON.stringify({ ...head, format: PART_FORMAT })));
   part.setBuildPosition(transaction, '');
   enter(rangesOf(transaction), part);
   return part;
@@ -85,12 +97,13 @@ export function removePart(transaction: Transaction, part: IndexPart): void {
   part.clear(transaction);
   const ranges = rangesOf(transaction);
   const parts = ranges.get(nameOf(part.head))?.parts;
-  parts?.delete(part.format + part.head.definition.id);
+  parts?.delete(part.head.definition.id);
   if (parts?.size === 0) ranges.delete(nameOf(part.head));
 }
 
 /** All keys of the range are gone. */
 export function clearParts(transaction: Transaction, { first, last }: SlotRange): void {
+  removeRetiredParts(transaction);
   for (const part of partsOf(transaction))
     if (first <= part.head.first && part.head.last <= last) part.clear(transaction);
 }
@@ -109,8 +122,10 @@ export function updateIndexes(
 ): void {
   if (!mayBeIndexed(value) && !mayBeIndexed(before)) return;
   const { transaction } = keyspace;
+  const all = storedParts(transaction);
+  removeRetiredParts(transaction, all);
   let stored: StoredKey | undefined;
-  for (const { first, last, parts } of rangesOf(transaction).values()) {
+  for (const { first, last, parts } of all.ranges.values()) {
     if (slot < first || slot > last) continue;
     for (const part of parts.values()) {
       const { schema } = part;

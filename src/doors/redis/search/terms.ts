@@ -5,7 +5,7 @@
  *   field u16 | 02 | stem | 00       where it differs from its word
  *   field u16 | number or position   as in document.ts
  *   ff00                             every search looks at it
- *   ff01 | moment                    in format 2: when the key or a field expires, as `scoreBytes`
+ *   ff01 | moment                    when the key or a field expires, as `scoreBytes`
  *
  * A term may be shared by different texts, since long ones are cut. Such a term only names candidates, on which the query is tested.
  */
@@ -59,7 +59,7 @@ export const DUE_TERMS = beginningWith(DUE_MARK);
 
 export const firstTermNotDue = (now_ms: number): string => afterPrefix(DUE_MARK + scoreBytes(now_ms));
 
-/** Those that format 2 has beside `termsOf`. */
+/** The terms that a part has beside `termsOf`. */
 export function addExpiryTerms(terms: Set<string>, { expire_ms, freshUntil_ms, isOpaque }: Document): void {
   const due_ms = Math.min(expire_ms || Number.POSITIVE_INFINITY, freshUntil_ms);
   if (due_ms < Number.POSITIVE_INFINITY) terms.add(DUE_MARK + scoreBytes(due_ms));

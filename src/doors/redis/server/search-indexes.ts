@@ -1,17 +1,15 @@
 /**
  * The search indexes of the cluster. Their definitions are records of the catalog; from these follow the parts that each tablet
- * should have (search/index-part.ts). From cluster version 5 on, the same section has a record for each alias, so that one change removes
+ * should have (search/index-part.ts). The same section has a record for each alias, so that one change removes
  * an index with its aliases. An alias always names an index that exists. If an index has the name of an alias, the name means the index.
  */
 import { type Catalog, type CatalogRecords, CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type SlotSpan, sectionsOf, type TabletView } from '../../../cluster/view.ts';
 import type { Topology } from '../execution/topology.ts';
-import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { databaseSlotsIn, isDatabaseSlot, type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { replyError } from '../protocol/errors.ts';
 import { quoted } from '../search/arguments.ts';
-import type { PartFormat, PartHead } from '../search/index-part.ts';
+import type { PartHead } from '../search/index-part.ts';
 import type { IndexDefinition, Schema } from '../search/schema.ts';
 import { schemaOf } from '../search/tablet-parts.ts';
 
@@ -110,11 +108,6 @@ export class SearchIndexes {
     return aliasesIn(this.#records, definition);
   }
 
-  /** For commands in a transaction or script, which have no router at hand. */
-  requireUpgraded(feature: string, version: ClusterVersion): void {
-    requireUpgraded(this.#topology, feature, version);
-  }
-
   /** Throws for an index that is not there, or whose keys the user may not read. `user` null: anybody. */
   open(database: number, name: string, user: string | null): Schema {
     const definition = this.find(database, name);
@@ -170,15 +163,10 @@ export class SearchIndexes {
     return sectionsOf(tablet).some(({ slotFirst, slotLast }) => slotFirst === first && slotLast === last);
   }
 
-  /** That of new parts. */
-  get format(): PartFormat {
-    return hasVersion(this.#topology.view(), ClusterVersion.v0_5) ? 2 : 1;
-  }
-
   /** `cut`: where a section is about to be divided. */
   partsFor(tablet: TabletView, cut?: number): PartHead[] {
     const definitions = this.definitions();
-    if (definitions.length === 0 || !hasVersion(this.#topology.view(), ClusterVersion.v0_4)) return [];
+    if (definitions.length === 0) return [];
     const sections = sectionsOf(tablet).map(rangeOf);
     const halves = sections.flatMap(({ first, last }) =>
       cut === undefined || cut <= first || cut > last
@@ -189,12 +177,12 @@ export class SearchIndexes {
           ],
     );
     const databaseSlots = databaseSlotsIn(tablet.slotFirst, tablet.slotLast);
-    const { version, format } = this;
+    const { version } = this;
     return definitions.flatMap((definition) => {
       const slot = slotOfDatabase(definition.database);
       const alone = databaseSlots.includes(slot) ? [{ first: slot, last: slot }] : [];
       const ranges = definition.database === 0 ? [...sections, ...halves] : alone;
-      return ranges.map((range) => ({ ...range, definition, version, format }));
+      return ranges.map((range) => ({ ...range, definition, version }));
     });
   }
 }
