@@ -119,14 +119,6 @@ test('ZREMRANGEBYSCORE visits few members, and nobody sees those that it leaves 
   for (const line of ['ZSCAN # 0 COUNT 50', 'ZRANGE # 0 -1', 'MEMORY USAGE #']) await same(line);
 });
 
-test('a cluster with older nodes leaves nothing of a trim to the background', async () => {
-  doors.cluster.upgrade = { from: 3, waitsFor: ['n3'] };
-  doors.cluster.version += 1;
-  await repeat(2_000, "'ZADD', k, i, i");
-  await client.line('ZREMRANGEBYRANK {k} 0 899');
-  expect(doors.cluster.entries().size).toBeLessThan(2 * 1_100 + 100);
-});
-
 test.each(['ACKED', 'DELREF'])('XTRIM %s visits no entry before the first that is pending', async (rule) => {
   await repeat(3_000, "'XADD', k, i, 'f', i");
   await client.last('XGROUP CREATE {k} g 2490|XREADGROUP GROUP g c COUNT 1 STREAMS {k} >|XGROUP SETID {k} g $');

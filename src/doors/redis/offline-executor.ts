@@ -49,8 +49,7 @@ export class OfflineExecutor {
       databases: { numberOf: (database) => database },
       statistics: { evictedKeys: 0 },
       meter: undefined,
-      requireUpgraded: () => undefined,
-      // What it makes may be restored into a cluster with older nodes.
+      // What it makes may be restored into a cluster whose version is held.
       hasVersion: () => false,
       pubsub: { isTracked: false, reach: () => 0 },
     }),

@@ -1,5 +1,5 @@
 /** What programs that were written for one current Redis or Valkey expect of several nodes. */
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startDoors, type TestDoors } from './door.test-support.ts';
 import type { RawClient } from './raw-client.test-support.ts';
 
@@ -116,21 +116,6 @@ test('with keyspace-events-scope cluster, a subscriber on any master gets the ev
   expect((await heardOf(sets)).flat().sort()).toEqual(keys);
   for (const master of masters) master.close();
   await writer.call('CONFIG', 'SET', 'notify-keyspace-events', '');
-});
-
-test('keyspace-events-scope cluster is refused while a node of 0.5 would ignore it', async () => {
-  const client = await doors.single();
-  doors.cluster.upgrade = { from: 5, waitsFor: ['n3'] };
-  doors.cluster.version += 1;
-  onTestFinished(() => {
-    doors.cluster.upgrade = undefined;
-    doors.cluster.version += 1;
-  });
-  const refusal = await client.line('CONFIG SET maxmemory-samples 7 keyspace-events-scope CLUSTER');
-  expect(JSON.stringify(refusal)).toContain('until all nodes run Folkmoot 0.6');
-  expect(await client.line('CONFIG GET maxmemory-samples')).toEqual(['maxmemory-samples', '5']);
-  expect(await client.line('CONFIG GET keyspace-events-scope')).toEqual(['keyspace-events-scope', 'node']);
-  expect(await client.line('CONFIG SET keyspace-events-scope node')).toBe('OK');
 });
 
 test('the names of functions have no case', async () => {

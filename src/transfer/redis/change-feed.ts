@@ -19,7 +19,7 @@ export interface ChangeListener {
   missed(why: string, flush: Flush): void;
 }
 
-/** Folkmoot tells of a flush as it does of a new leader, but from 0.4 on it counts those that it has told of. */
+/** Folkmoot tells of a flush as it does of a new leader, but it counts those that it has told of. */
 const FLUSHES = 'folkmoot_tracking_flushes';
 
 /** What INFO said. */

@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -97,6 +98,37 @@ test.skipIf(!hasRedisSource()).each(['yes', 'no'])(
     }
   },
 );
+
+test('large strings, documents, lists and sorted sets are replayed whole, also after changes of their parts', async () => {
+  const numbers = Array.from({ length: 14_000 }, (_, at) => at);
+  const items = JSON.stringify(numbers.map((id) => ({ id })));
+  const lines = `SET s ${'s'.repeat(1_100_000)}|SET s ${'t'.repeat(1_200_000)}|APPEND s end|SETRANGE s 9000 mid
+    SET whole ${'w'.repeat(1_100_000)}|SET twin ${'u'.repeat(1_100_000)}|SETBIT bits 900000 1
+    JSON.SET j $ ${items}|JSON.SET j $[7000].id "x"|JSON.ARRPOP j $ 3|JSON.SET {j}2 $ ${items}|RENAME {j}2 {j}3
+    RPUSH l ${numbers.join(' ')}|LTRIM l 6000 13900|LINSERT l AFTER 9000 new|LPOP l|COPY l {l}2
+    ZADD z ${numbers.map((at) => `${at} m${at}`).join(' ')}|ZREMRANGEBYRANK z 2000 9000|ZADD z 1.5 m5000|ZREM z m6000 m1`.replaceAll(
+    /\n */g,
+    '|',
+  );
+  const reads =
+    'GET s|GET whole|GET twin|GET bits|JSON.GET j|JSON.GET {j}3|LRANGE l 0 -1|LRANGE {l}2 0 -1|ZRANGE z 0 -1 WITHSCORES|DBSIZE';
+  const digests = async () => (await send(target, reads)).map((reply) => hash('sha1', JSON.stringify(reply)));
+  for (const reply of await send(target, lines)) expect(String(reply)).not.toMatch(/^-[A-Z]/);
+  const expected = await digests();
+  const rdb = join(folder, 'large.rdb');
+  expect(
+    await exportRdbFile(parseRedisUrl(`redis://127.0.0.1:${target.socket.remotePort}`, 0), rdb, () => undefined),
+  ).toBe(true);
+  for (const path of [
+    write('large.aof', logOf(lines)),
+    rdb,
+    write('based.aof', Buffer.concat([readFileSync(rdb), Buffer.from(logOf('SET gone 1|DEL gone'))])),
+  ]) {
+    await target.line('FLUSHALL');
+    expect(await load(path), path).toBe(true);
+    expect(await digests(), path).toEqual(expected);
+  }
+}, 60_000);
 
 test("keys expire only after the replay, and the target's own are not deleted", async () => {
   const past = Date.UTC(2020, 0);

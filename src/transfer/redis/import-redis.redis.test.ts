@@ -4,10 +4,9 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePorts } from '../../../test/support/ports.ts';
 import { hasRedisSource } from '../../../test/support/probes.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../../doors/redis/door.test-support.ts';
 import { homeSlot, slotOfDatabase } from '../../doors/redis/keys/databases.ts';
@@ -16,7 +15,7 @@ import { Outcome } from '../../tablet/operation.ts';
 import { exportRdbFile } from './export-file.ts';
 import { importRedisFile } from './import-file.ts';
 import { importRedis, type RedisImport } from './import-redis.ts';
-import { parseRedisUrl } from './server.ts';
+import { parseRedisUrl, RedisServer } from './server.ts';
 
 const at = ({ socket }: RawClient, path = '', login = '') =>
   parseRedisUrl(`redis://${login}127.0.0.1:${socket.remotePort}${path}`, 0);
@@ -313,12 +312,15 @@ describe.skipIf(!hasRedisSource())('import from redis-server (skipped where it i
     expect(await send(target, 'DBSIZE|GET k1')).toEqual([40, 'newer']);
   });
 
-  test.each([
-    [ClusterVersion.v0_3, true],
-    [ClusterVersion.v0_4, false],
-  ])('on the way back from cluster version %i, the cutover compares all keys: %s', async (version, isSlow) => {
-    doors.cluster.upgrade = isSlow ? { from: version, waitsFor: [] } : undefined;
-    doors.cluster.version += 1;
+  test.each([true, false])('on the way back, the cutover compares all keys if SYNC fails: %s', async (isSlow) => {
+    if (isSlow) {
+      const { batch } = RedisServer.prototype;
+      const spy = vi.spyOn(RedisServer.prototype, 'batch');
+      spy.mockImplementation(function (this: RedisServer, database, commands) {
+        return batch.call(this, database, commands[0]?.[2] === 'SYNC' ? [['CLIENT', 'UNKNOWN']] : commands);
+      });
+      onTestFinished(() => spy.mockRestore());
+    }
     await fill(target);
     const { cutOver } = await follow({ source: at(target), target: at(source) });
     await target.line('DEL k1');

@@ -22,17 +22,8 @@ const UNKNOWN_VERIFIER =
 const VERIFIER_MARK = '5a17ed005a17ed00';
 
 /** What stands for the password in ACL LIST. */
-export function shownHash(verifier: ScramVerifier): string {
-  return VERIFIER_MARK + storedDigits(verifier).slice(VERIFIER_MARK.length);
-}
-
-function storedDigits({ storedKey }: ScramVerifier): string {
-  return Buffer.from(storedKey, 'base64').toString('hex');
-}
-
-/** Releases up to 0.3 showed it without the mark. */
-function standsFor(hash: string | undefined, verifier: ScramVerifier): boolean {
-  return hash === shownHash(verifier) || hash === storedDigits(verifier);
+export function shownHash({ storedKey }: ScramVerifier): string {
+  return VERIFIER_MARK + Buffer.from(storedKey, 'base64').toString('hex').slice(VERIFIER_MARK.length);
 }
 
 /** `copyable`: the verifiers that the role may be given by what ACL LIST shows of them. Throws AclRuleError. */
@@ -45,8 +36,8 @@ export function changePasswords(
   const hashes = hashesOf(role);
   if (step.type === 'clearPasswords' || step.type === 'reset') return withPasswords(role, [], []);
   if (step.type === 'addHash') {
-    if (role.passwords.some((verifier) => standsFor(step.hash, verifier))) return role;
-    const known = copyable.find((verifier) => standsFor(step.hash, verifier));
+    if (role.passwords.some((verifier) => step.hash === shownHash(verifier))) return role;
+    const known = copyable.find((verifier) => step.hash === shownHash(verifier));
     if (known !== undefined) return withPasswords(role, [...role.passwords, known], hashes);
     if (step.hash.startsWith(VERIFIER_MARK)) throw new AclRuleError(UNKNOWN_VERIFIER);
     return withPasswords(role, role.passwords, [...new Set([...hashes, step.hash])]);
@@ -54,7 +45,7 @@ export function changePasswords(
   const password = 'password' in step ? (given.get(step.password) as GivenPassword) : undefined;
   const hash = 'hash' in step ? step.hash : password?.sha256;
   const isIt = (verifier: ScramVerifier): boolean =>
-    password === undefined ? standsFor(hash, verifier) : password.same.includes(verifier.storedKey);
+    password === undefined ? hash === shownHash(verifier) : password.same.includes(verifier.storedKey);
   const otherPasswords = role.passwords.filter((verifier) => !isIt(verifier));
   const otherHashes = hashes.filter((other) => other !== hash);
   if (step.type === 'addPassword' && password !== undefined) {

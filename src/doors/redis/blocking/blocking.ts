@@ -56,7 +56,7 @@ export class Blocking {
     this.#life = life;
     router.serve(Service.redisBlocking, (from, bytes, respond) => {
       respond(RECEIVED);
-      const [word, ...ids] = (decodeRequest(bytes)?.request.rest(0) ?? []).map((part) => part.latin1Slice());
+      const [word, ...ids] = (decodeRequest(bytes)?.rest(0) ?? []).map((part) => part.latin1Slice());
       if (word === 'WAKE' || word === 'CANCEL') this.#receive({ node: from, word, ids });
     });
   }
@@ -110,7 +110,7 @@ export class Blocking {
       this.#receive(signal);
       return;
     }
-    this.#router.call(node, Service.redisBlocking, encodeRequest(Request.from([word, ...ids]), 0, false), (reply) => {
+    this.#router.call(node, Service.redisBlocking, encodeRequest(Request.from([word, ...ids])), (reply) => {
       if (reply !== null) return;
       this.#unsent.push(signal);
       this.#ticks?.wake();

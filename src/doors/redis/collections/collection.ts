@@ -11,7 +11,6 @@
  *  4. The counted index counts the elements of the order that the type names, all of them.
  */
 
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { expireOf, hasFlag, headerBytes, ValueFlag, type ValueType, writeHeader } from '../keys/value.ts';
 import { COPY_BYTES_MAX } from './copy.ts';
@@ -34,8 +33,6 @@ import {
 export interface CollectionContext {
   readonly keyspace: Keyspace;
   readonly limits: CollectionLimits;
-  /** Left out: nothing is written that an older release would misread. */
-  hasVersion?(version: ClusterVersion): boolean;
 }
 
 /** Tidying walks over the whole collection, which is not worth it for less than this part. */
@@ -139,7 +136,6 @@ export abstract class Collection {
   /** Means nothing once it is large, except in a list. */
   protected packed: PackedElements;
   readonly #traits: CollectionTraits;
-  readonly #host: CollectionContext;
 
   protected constructor(
     host: CollectionContext,
@@ -154,7 +150,6 @@ export abstract class Collection {
     this.limits = host.limits;
     this.raw = raw;
     this.#traits = traits;
-    this.#host = host;
     this.packed = new PackedElements(raw, traits.texts, traits.tailBytes);
     this.expire_ms = raw === undefined ? 0 : expireOf(raw);
     this.encoding = raw === undefined ? traits.encoding : encodingOfCollection(raw);
@@ -170,13 +165,7 @@ export abstract class Collection {
 
   /** Whether the work on so many elements is left to the background. */
   protected defers({ count, bytes }: LargePart, elements: number, visits_max: number): boolean {
-    if (elements * (1 + bytes / count / VISIT_BYTES) <= visits_max || elements < count * DEFERRED_PART_MIN)
-      return false;
-    return this.hasVersion(ClusterVersion.v0_4);
-  }
-
-  protected hasVersion(version: ClusterVersion): boolean {
-    return this.#host.hasVersion?.(version) === true;
+    return elements * (1 + bytes / count / VISIT_BYTES) > visits_max && elements >= count * DEFERRED_PART_MIN;
   }
 
   get isLarge(): boolean {

@@ -60,21 +60,17 @@ export class ListBody {
   }
 
   /** Writes the elements into a large part that has none. */
-  static build(large: LargePart, elements: readonly string[], isPacked: boolean): ListBody {
+  static build(large: LargePart, elements: readonly string[]): ListBody {
     const first = firstDigitOf(FIRST_POSITION);
-    const format = isPacked ? PACKED : SINGLE;
-    const pages = cutIntoPages(format, elements);
-    const body = new ListBody(
-      large,
-      isPacked ? { front: first - 1, back: first + pages.length, hasDeep: false } : undefined,
-    );
+    const pages = cutIntoPages(PACKED, elements);
+    const body = new ListBody(large, { front: first - 1, back: first + pages.length, hasDeep: false });
     const positions = pages.map((page, at) => {
       const position = digit(first + at);
       large.space.put(Order.position + position, page);
-      large.bytes += format.bytesOf(position, page);
+      large.bytes += PACKED.bytesOf(position, page);
       return position;
     });
-    large.index.build(positions, pages.map(format.countOf));
+    large.index.build(positions, pages.map(PACKED.countOf));
     return body;
   }
 

@@ -1,6 +1,6 @@
 /**
  * The `bytes` of a large list. Where a trim both removes and keeps very many elements, they are estimated, and the background
- * counts them again (from cluster version 4). Meanwhile the head's `expiring` is 1 more than the bytes below the cursor.
+ * counts them again. Meanwhile the head's `expiring` is 1 more than the bytes below the cursor.
  *
  *   'c'  ->  the position at which the count goes on
  */

@@ -1,7 +1,7 @@
 /**
  * How a large list is stored. Its 'l' entries are pages, by position (positions.ts), and there are two formats of them.
  *
- *   SINGLE   A page is the bytes of one element. Lists that become large below cluster version 6 have this format for good.
+ *   SINGLE   A page is the bytes of one element. No new list gets this old format, but a stored one keeps it.
  *   PACKED   A page is packed texts (payload.ts): one element of any size, or several within the limits of `fits`.
  *
  * The metadata of a list with packed pages goes on behind the large head, which counts only what is in pages:

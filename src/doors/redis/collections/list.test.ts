@@ -2,7 +2,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { shrinkThresholds } from '../../../base/thresholds.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { sizeOfKey } from '../eviction/policy.ts';
 import { ElementSpace } from './element-space.ts';
 import type { RedisList } from './list.ts';
@@ -10,16 +9,11 @@ import { readEndsHead } from './list-pages.ts';
 import { openList } from './open.ts';
 import { packedTextBytes } from './payload.ts';
 import { CollectionRig } from './rig.test-support.ts';
+import { buildSinglePages } from './single-pages.test-support.ts';
 
 const DEFAULT_LIMITS = { packedEntries_max: 128, packedBytes_max: 4_096 };
 
 class ListRig extends CollectionRig {
-  version: number = ClusterVersion.v0_6;
-
-  hasVersion(version: number): boolean {
-    return version <= this.version;
-  }
-
   /** One command. */
   run<T>(act: (list: RedisList) => T): T {
     const list = openList(this.begin(), 1, 'k');
@@ -84,9 +78,9 @@ test.each([null, 1, 2, 3, 4, 5, 6, 7, 8, 9])('a list agrees with an array, with 
   const random = new Prng(seed ?? 0);
   const rig = new ListRig(DEFAULT_LIMITS);
   const model: string[] = [];
-  const beginsOld = (seed ?? 0) % 3 === 1;
+  const endOldFormat = (seed ?? 0) % 3 === 1 ? buildSinglePages() : undefined;
   for (let step = 0; step < 2_400; step += 1) {
-    rig.version = beginsOld && step < 200 ? ClusterVersion.v0_5 : ClusterVersion.v0_6;
+    if (step === 200) endOldFormat?.();
     if (random.chance(0.1)) rig.keyspace.indexes.clear();
     rig.run((list) => changeBoth(list, model, random, step % 600 < 400));
     const list = openList(rig.begin(), 1, 'k');
@@ -133,13 +127,11 @@ test.each([20, 60, 2_000])(
   },
 );
 
-test('below cluster version 6 a list has no ends, and it keeps its format afterwards', () => {
+test('a stored list with one element in each page has no ends, and keeps its format', () => {
   const rig = new ListRig(DEFAULT_LIMITS);
-  rig.version = ClusterVersion.v0_5;
-  for (let count = 0; count < 60; count += 1) rig.run((list) => list.push('x'.repeat(64), false));
-  expect(rig.run((list) => list.isLarge)).toBe(false);
-  for (let count = 0; count < 10; count += 1) rig.run((list) => list.push('x'.repeat(64), false));
-  rig.version = ClusterVersion.v0_6;
+  const endOldFormat = buildSinglePages();
+  for (let count = 0; count < 70; count += 1) rig.run((list) => list.push('x'.repeat(64), false));
+  endOldFormat();
   expect(rig.run((list) => [list.push('y', true), list.isLarge])).toEqual([undefined, true]);
   expect(readEndsHead(rig.stored)).toBeUndefined();
 });

@@ -8,7 +8,6 @@
 
 import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ValueType } from '../keys/value.ts';
 import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
 import { Order } from './element-keys.ts';
@@ -143,8 +142,7 @@ export class RedisList extends Collection {
   #outgrowsPacked(moreBytes: number): boolean {
     const count = this.packed.count + 1;
     if (this.isPast(count, this.packed.bytes + moreBytes)) return true;
-    const isCostly = count > SHORT_QUEUE_MAX && (this.raw?.length ?? 0) > this.limits.packedBytes_max * PUSHED_PART_MAX;
-    return isCostly && this.hasVersion(ClusterVersion.v0_6);
+    return count > SHORT_QUEUE_MAX && (this.raw?.length ?? 0) > this.limits.packedBytes_max * PUSHED_PART_MAX;
   }
 
   #pushPacked(value: string, left: boolean): void {
@@ -287,7 +285,7 @@ export class RedisList extends Collection {
   }
 
   #grow(elements: readonly string[]): void {
-    this.#body = ListBody.build(this.restartLarge(), elements, this.hasVersion(ClusterVersion.v0_6));
+    this.#body = ListBody.build(this.restartLarge(), elements);
     this.packed = new PackedElements(undefined, 1, 0);
     this.#frontCount = 0;
   }

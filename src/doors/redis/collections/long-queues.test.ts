@@ -2,7 +2,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
 import { Overlay } from '../../../storage/overlay/overlay.ts';
-import { CommandContext } from '../execution/context.ts';
 import { OfflineExecutor, type OrderedMap } from '../offline-executor.ts';
 import { Request } from '../protocol/request.ts';
 
@@ -64,16 +63,9 @@ test('trimming a stream does not count the entries that stay', () => {
   expect(entriesRead('XADD q # f v', 4_000, ['XADD q 4001 f v', 'XTRIM q MAXLEN 2900'])).toBeLessThan(2_000);
 });
 
-/** The offline executor writes the oldest format otherwise. */
-function usePages(): void {
-  const hasVersion = vi.spyOn(CommandContext.prototype, 'hasVersion').mockReturnValue(true);
-  onTestFinished(() => hasVersion.mockRestore());
-}
-
 test.each(['LPOP q', 'RPOP q', 'LPOP q 1', 'LTRIM q 1 -1'])(
   '%s does not walk over the pages that were removed before',
   (pop) => {
-    usePages();
     const pops = 100;
     expect(entriesRead(`RPUSH q ${'x'.repeat(400)}#`, 600, Array(pops).fill(pop))).toBeLessThan(10 * pops);
   },
@@ -82,7 +74,6 @@ test.each(['LPOP q', 'RPOP q', 'LPOP q 1', 'LTRIM q 1 -1'])(
 test.each(['LPOP q', 'RPOP q', 'LPOP q 1', 'RPOP q 1', 'LTRIM q 1 -1'])(
   '%s does not walk over the removed pages that insertions had made',
   (pop) => {
-    usePages();
     const long = 'x'.repeat(400);
     const first = `RPUSH q${` ${long}`.repeat(12)}`;
     const pops = 300;

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import type { RedisHash } from './hash.ts';
 import { findHash, findList, findSet, findSortedSet, openHash, openList, openSet, openSortedSet } from './open.ts';
 import { CollectionRig, PACKED_LIMITS } from './rig.test-support.ts';
+import { buildSinglePages } from './single-pages.test-support.ts';
 import { compare } from './sorted-set.ts';
 
 const SLOT = 5;
@@ -264,10 +265,11 @@ describe('a list', () => {
     } else if (kind === 'trim') list.trim(Math.min(place, model.length), Math.min(place + 10, model.length));
   }
 
-  test('agrees with an array', async () => {
+  test.each(['PACKED', 'SINGLE'])('agrees with an array in the format %s', async (format) => {
+    if (format === 'SINGLE') buildSinglePages();
     await fc.assert(
-      fc.property(limits, fc.boolean(), fc.array(change, { maxLength: 40 }), (packed, isNewest, changes) => {
-        const rig = Object.assign(new CollectionRig(packed), { hasVersion: () => isNewest });
+      fc.property(limits, fc.array(change, { maxLength: 40 }), (packed, changes) => {
+        const rig = new CollectionRig(packed);
         const model: string[] = [];
         for (const { kind, words, at } of changes) {
           rig.begin();
@@ -288,16 +290,15 @@ describe('a list', () => {
           expect(found?.buffer.latin1Slice(found.start, found.end)).toBe(model[at % model.length]);
         }
       }),
-      { numRuns: 200 },
+      { numRuns: 100 },
     );
   });
 
-  test.each([5, 6])(
-    'keeps its order when insertions zigzag until positions are written anew (version %i)',
-    (version) => {
-      const rig = Object.assign(new CollectionRig(PACKED_LIMITS[0]), {
-        hasVersion: (needed: number) => needed <= version,
-      });
+  test.each(['PACKED', 'SINGLE'])(
+    'keeps its order when insertions zigzag until positions are written anew (%s)',
+    (format) => {
+      if (format === 'SINGLE') buildSinglePages();
+      const rig = new CollectionRig(PACKED_LIMITS[0]);
       rig.begin();
       const list = openList(rig, SLOT, KEY);
       const model = ['low', 'high'];

@@ -2,8 +2,8 @@
  * The metadata value of a collection behind its header (value.ts). Version 1.
  *
  *   u8                  format version (high four bits) | encoding, as OBJECT ENCODING names it (low four bits)
- *   u64 next_ms         only with ValueFlag.fieldsExpire: when the next field of the hash expires, or (from cluster
- *                       version 4) since when a list or sorted set waits to be tidied
+ *   u64 next_ms         only with ValueFlag.fieldsExpire: when the next field of the hash expires, or since
+ *                       when a list or sorted set waits to be tidied
  *   then small:         the elements, packed one after the other (each type's own file)
  *   or large:           collection id, 10 bytes | count u48 | bytes u48 | levels u8 | expiring u48; a list may go on (list-pages.ts)
  *

@@ -1,5 +1,5 @@
 /**
- * What the removal of a long range leaves of a sorted set (from cluster version 4). The range of 's' entries goes at once, but its
+ * What the removal of a long range leaves of a sorted set. The range of 's' entries goes at once, but its
  * 'd' entries lie all over the order of hashes. A 'd' entry without its 's' entry is stale: no reader sees it, and the background
  * walks round that order until none is left. The head's `expiring` is their number, and its `bytes` still includes them.
  *

@@ -1,25 +1,19 @@
 /** Long ranges are removed while the background tidies up after earlier ones, beside a twin that does all at once. */
 import { expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { RedisList } from './list.ts';
 import { openList, openSortedSet } from './open.ts';
 import { nextExpiryOf } from './payload.ts';
 import { CollectionRig, PACKED_LIMITS } from './rig.test-support.ts';
+import { buildSinglePages } from './single-pages.test-support.ts';
 import type { RedisSortedSet } from './sorted-set.ts';
 
-function twins<T extends RedisList | RedisSortedSet>(
-  open: (rig: CollectionRig, slot: number, key: string) => T,
-  version = 6,
-) {
-  const rigOf = (defers: boolean) =>
-    Object.assign(new CollectionRig(PACKED_LIMITS[0]), {
-      hasVersion: (needed: number) => (needed === ClusterVersion.v0_4 ? defers : needed <= version),
-    });
-  const [eager, deferring] = [rigOf(false), rigOf(true)];
+function twins<T extends RedisList | RedisSortedSet>(open: (rig: CollectionRig, slot: number, key: string) => T) {
+  const [eager, deferring] = [new CollectionRig(PACKED_LIMITS[0]), new CollectionRig(PACKED_LIMITS[0])];
   const both = (act: (collection: T) => unknown): void => {
     const [expected, actual] = [eager, deferring].map((rig) => {
       const collection = open(rig.begin(), 1, 'k');
+      if (rig === eager) Object.assign(collection, { defers: () => false });
       const result = act(collection);
       collection.save();
       return result;
@@ -35,20 +29,24 @@ function twins<T extends RedisList | RedisSortedSet>(
   return { both, tidy };
 }
 
-test.each([5, 6])('the size of a list is exact after changes on both sides of its recount (version %i)', (version) => {
-  const { both, tidy } = twins(openList, version);
-  const random = new Prng(1);
-  both((list) => list.replace(Array.from({ length: 14_000 }, (_, at) => 'x'.repeat(at >> 9))));
-  both((list) => list.trim(6_000, 13_900));
-  let steps = 0;
-  for (; tidy(); steps += 1) {
-    const at = random.below(5_000);
-    both((list) => [list.set(at, 'other'), list.push('new', at % 2 === 0), list.pop(at % 3 === 0)]);
-    if (steps % 10 === 5) both((list) => list.trim(200, list.count - 100));
-  }
-  expect(steps).toBeGreaterThan(10);
-  both(({ count, bytes }) => [count, bytes]);
-});
+test.each(['PACKED', 'SINGLE'])(
+  'the size of a list is exact after changes on both sides of its recount (%s)',
+  (format) => {
+    if (format === 'SINGLE') buildSinglePages();
+    const { both, tidy } = twins(openList);
+    const random = new Prng(1);
+    both((list) => list.replace(Array.from({ length: 14_000 }, (_, at) => 'x'.repeat(at >> 9))));
+    both((list) => list.trim(6_000, 13_900));
+    let steps = 0;
+    for (; tidy(); steps += 1) {
+      const at = random.below(5_000);
+      both((list) => [list.set(at, 'other'), list.push('new', at % 2 === 0), list.pop(at % 3 === 0)]);
+      if (steps % 10 === 5) both((list) => list.trim(200, list.count - 100));
+    }
+    expect(steps).toBeGreaterThan(10);
+    both(({ count, bytes }) => [count, bytes]);
+  },
+);
 
 test('members of a sorted set come back, move and go again while stale ones are removed', () => {
   const { both, tidy } = twins(openSortedSet);

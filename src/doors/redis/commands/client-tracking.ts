@@ -1,7 +1,5 @@
 /** CLIENT TRACKING, CACHING and TRACKINGINFO. The table of keys is in notifications/tracking.ts. */
 
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
-import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { refuseOverlaps } from '../notifications/prefixes.ts';
 import type { SiblingRedirect } from '../notifications/sibling-redirect.ts';
 import type { TrackingOptions } from '../notifications/tracking.ts';
@@ -112,7 +110,6 @@ function switchOn(
 function sync({ door, tracked }: ClientConnection, request: Request, pending: PendingReply): void {
   if (request.count > 3) throw replyError(ErrorText.syntax);
   if (tracked === undefined) throw replyError('ERR CLIENT TRACKING SYNC needs CLIENT TRACKING ON');
-  requireUpgraded(door.router, 'CLIENT TRACKING SYNC', ClusterVersion.v0_4);
   const finish = (): void => pending.finishWith(Constant.ok);
   door.pubsub.syncInvalidations(() =>
     tracked.sibling === undefined ? finish() : tracked.sibling.whenDelivered(finish),

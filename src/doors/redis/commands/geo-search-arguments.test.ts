@@ -27,7 +27,6 @@ describe('the arguments of a search', () => {
       databases: { numberOf: (physical) => physical },
       statistics: { evictedKeys: 0 },
       meter: undefined,
-      requireUpgraded: () => undefined,
       hasVersion: () => true,
       pubsub: { isTracked: false, reach: () => 0 },
     }),

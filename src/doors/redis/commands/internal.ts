@@ -3,7 +3,6 @@
  * tablet's range of slots. Arguments of visits begin with the first and the last slot.
  */
 
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { GatheredTexts } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { queuedRequests } from '../execution/named-keys.ts';
@@ -38,8 +37,6 @@ function watch({ keyspace, slot, effects }: CommandContext, key: string): string
 function isUnchanged({ keyspace, slot, effects }: CommandContext, key: string, stamp: string): boolean {
   const value = keyspace.find(slot, key);
   if (value !== undefined) return stampOf(value) === stamp;
-  // Leaders before 0.3 gave no marks.
-  if (stamp === STAMP_ABSENT) return true;
   if (!stamp.startsWith(STAMP_ABSENT)) return false;
   const { term, history } = keyspace.transaction;
   const [mark, markTerm, index] = stamp.split(BEHIND_MARK);
@@ -223,8 +220,8 @@ export function listKeys(context: CommandContext, slots: Iterable<number>, patte
 }
 
 /**
- * @RANDOM first last draw: number of keys, and the key at that part (0 to 2^32) of the range; null when there is none. From cluster
- * version 4 it is also null when too many have expired there.
+ * @RANDOM first last draw: number of keys, and the key at that part (0 to 2^32) of the range; null when there is none, or when
+ * too many have expired there.
  */
 export const randomStep = {
   ...visit,
@@ -244,7 +241,7 @@ export const randomStep = {
     const drawn = Math.floor((Number(context.request.string(3)) / 0x1_0000_0000) * total);
     context.reply.array(2);
     context.reply.integer(total);
-    let left = context.hasVersion(ClusterVersion.v0_4) ? EXPIRED_PASSED_MAX.value : Number.POSITIVE_INFINITY;
+    let left = EXPIRED_PASSED_MAX.value;
     const goesOn = (): boolean => --left > 0;
     const key = isDatabaseSlot(first)
       ? keyNear(context, Number(context.request.string(3)), goesOn)

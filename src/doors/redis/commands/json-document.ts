@@ -1,12 +1,11 @@
 /** A document as one command sees it: read as far as needed, changed in memory, and checked before it is written. */
 import { isUtf8 } from 'node:buffer';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { JsonDocument } from '../json/document.ts';
 import type { JsonValue } from '../json/json-model.ts';
 import { parseJson, parseJsonTexts } from '../json/json-parser.ts';
 import { compilePath, type JsonPath } from '../json/json-path.ts';
-import { type Budget, DOCUMENT_BYTES_MAX, LimitText } from '../json/limits.ts';
+import { DOCUMENT_BYTES_MAX, LimitText } from '../json/limits.ts';
 import { StoredText } from '../json/stored-text.ts';
 import { expireOf, ValueType } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
@@ -14,7 +13,6 @@ import { replyError } from '../protocol/errors.ts';
 const LEGACY_ROOT = compilePath('.');
 
 export class StoredDocument extends JsonDocument {
-  readonly #context: CommandContext;
   readonly #text: StoredText;
   readonly #key: string;
   readonly #expire_ms: number;
@@ -23,13 +21,12 @@ export class StoredDocument extends JsonDocument {
     const text = new StoredText(context.keyspace, context.slot, stored);
     super(text.root());
     this.#text = text;
-    this.#context = context;
     this.#key = key;
     this.#expire_ms = expireOf(stored);
   }
 
   save(): void {
-    setRoot(this.#context, this.#text, this.root);
+    this.#text.set(this.root);
     this.#text.put(this.#key, this.#expire_ms);
   }
 }
@@ -53,16 +50,10 @@ export function refuseMissingKey(): never {
   throw replyError("ERR could not perform this operation on a key that doesn't exist");
 }
 
-/** `StoredText.set`, in a form that all nodes read. */
-export function setRoot(context: CommandContext, text: StoredText, root: JsonValue, budget?: Budget): void {
-  context.requireUpgraded('JSON documents', ClusterVersion.v0_4);
-  text.set(root, context.hasVersion(ClusterVersion.v0_5), budget);
-}
-
 /** Replaces whatever is at the key. */
 export function putDocument(context: CommandContext, key: string, root: JsonValue, expire_ms: number): void {
   const text = new StoredText(context.keyspace, context.slot);
-  setRoot(context, text, root);
+  text.set(root);
   text.put(key, expire_ms);
 }
 

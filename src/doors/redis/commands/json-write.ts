@@ -14,7 +14,6 @@ import {
   putDocument,
   requireDocument,
   StoredDocument,
-  setRoot,
 } from './json-document.ts';
 import { GROWS, limitArguments, SHRINKS } from './json-shared.ts';
 
@@ -84,13 +83,13 @@ function nextDraft(context: CommandContext, at: number, before: Draft | undefine
   const value = jsonArgument(context, at + 2);
   if (path.isRoot) {
     const text = new StoredText(context.keyspace, context.slot);
-    setRoot(context, text, value);
+    text.set(value);
     return { text, expire_ms: before?.expire_ms ?? 0 };
   }
   if (before === undefined) throw replyError(NOT_AT_ROOT);
   const document = new JsonDocument(before.text.root(budget), budget);
   if (!setAt(document, path, value)) return undefined;
-  setRoot(context, before.text, document.root, budget);
+  before.text.set(document.root, budget);
   return before;
 }
 

@@ -128,20 +128,6 @@ test("DUMP writes the form of Redis's module, and RESTORE checks the text in it"
   expect(await client.line('JSON.GET k')).toBe('[2]');
 });
 
-test('no document is made while a node of 0.3 is left', async () => {
-  const dump = (await client.line('DUMP k')) as string;
-  doors.cluster.upgrade = { from: 3, waitsFor: ['n2'] };
-  doors.cluster.version += 1;
-  for (const words of [
-    ['JSON.SET', 'new', '$', '1'],
-    ['JSON.MERGE', 'new', '$', '1'],
-    ['JSON.MSET', 'new', '$', '1'],
-    ['RESTORE', 'new', '0', dump],
-  ])
-    expect(await client.call(...words)).toEqual(error('JSON documents'));
-  expect(await client.line('EXISTS new')).toBe(0);
-});
-
 test('a command that passes a limit has no effect, and leaves no part of a reply', async () => {
   const deep = '['.repeat(128) + ']'.repeat(128);
   expect(await client.line(`JSON.SET k $.n ${deep}`)).toBe(`-${LimitText.depth}`);

@@ -1,8 +1,6 @@
 /** CONFIG. */
 
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { commandsByName } from '../acl/command-access.ts';
-import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { DATABASE_COUNT } from '../keys/databases.ts';
 import { globMatches } from '../keys/glob.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -44,9 +42,6 @@ function setAll({ door }: ClientConnection, request: Request): Promise<void> | u
   const values = door.configuration.check(pairs);
   if (values.some(([name, value]) => name === 'protected-mode' && value === 'yes') && !door.acl.isInProtectedMode)
     throw replyError(NOT_PROTECTED);
-  // An older node would ignore it, and its subscribers would miss events in silence.
-  if (values.some(([name, value]) => name === 'keyspace-events-scope' && value === 'cluster'))
-    requireUpgraded(door.router, 'keyspace-events-scope cluster', ClusterVersion.v0_6);
   for (const [name, value] of values) {
     if (/^min-(replicas|slaves)-to-write$/.test(name) && Number(value) > certainReplicas(door))
       throw failed(name, `${fewerReplicasText(door)}; raise the replication factor for more`);

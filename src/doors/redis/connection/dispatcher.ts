@@ -1,7 +1,6 @@
 /** Sends each command of a connection on its way: to a tablet's leader, to this node's own answer, or to its transaction. */
 
 import { threshold } from '../../../base/thresholds.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { HotKeys } from '../../common/hot-keys.ts';
 import { startSplit } from '../execution/fan-out.ts';
 import { CommandOperation, WhenElsewhere } from '../execution/operation.ts';
@@ -101,7 +100,7 @@ export class Dispatcher implements Publisher {
     const { door, order, readOnly, inFlightCount, inputBytes } = this.#connection;
     if (inFlightCount + inputBytes === 0 || request.count - 1 > LANE_KEYS_MAX.value) return false;
     const fitsWindow = command.isWrite ? !door.executor.hasHeardEvents : !readOnly;
-    return fitsWindow && order.hasLanePerTablet && door.executor.hasVersion(ClusterVersion.v0_4);
+    return fitsWindow && order.hasLanePerTablet;
   }
 
   perform(command: ConnectionCommand, request: Request, effect: Effect): void {

@@ -38,12 +38,6 @@ test('no byte counts twice while the halves of a tablet are reported one by one,
   expect(used()).toBe(1_000);
 });
 
-test('a report of an older node names no last slot', () => {
-  const { meter, used } = meterOf([0, 99]);
-  meter.takeReport([0, 1_000, 0]);
-  expect(used()).toBe(1_000);
-});
-
 test('writers that have waited in vain wait again only when the evictor has caught up', () => {
   const { meter, clock } = meterOf([0, 99]);
   const pressureAt = (share: number): string => {

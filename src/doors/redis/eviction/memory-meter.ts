@@ -145,10 +145,10 @@ export class MemoryMeter {
     return segment;
   }
 
-  /** A row of `@USAGE`. It may be about a tablet from before or after a split or merge; older nodes name no last slot. */
+  /** A row of `@USAGE`. It may be about a tablet from before or after a split or merge. */
   takeReport([first = 0, bytes = 0, volatileBytes = 0, last]: readonly number[]): void {
     const segment = this.segmentOf(first);
-    const isOfSegment = segment.first === first && segment.last === (last ?? segment.last);
+    const isOfSegment = segment.first === first && segment.last === last;
     if (isOfSegment && !this.leads(first)) segment.reset(bytes, volatileBytes);
   }
 

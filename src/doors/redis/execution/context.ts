@@ -130,11 +130,6 @@ export class CommandContext {
     if (this.isOutOfMemory) throw replyError(ErrorText.outOfMemory);
   }
 
-  /** Throws while the cluster version is below `version`. */
-  requireUpgraded(feature: string, version: ClusterVersion): void {
-    this.effects.audience.requireUpgraded(feature, version);
-  }
-
   hasVersion(version: ClusterVersion): boolean {
     return this.effects.audience.hasVersion(version);
   }

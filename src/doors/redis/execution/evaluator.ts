@@ -28,7 +28,6 @@ import { CommandContext, type RunnableCommand, type ScriptRunner } from './conte
 import type { DatabaseMap } from './database-map.ts';
 import { hasKeysIn } from './routing.ts';
 import type { Topology } from './topology.ts';
-import { requireUpgraded } from './upgrade-gate.ts';
 
 /** One command as the evaluator needs it. Its reply is left here. */
 export interface Evaluation extends ReplyHolder {
@@ -134,10 +133,6 @@ export class Evaluator {
   /** Of the command that was evaluated last: see `Keyspace.metExpiry_ms`. */
   get metExpiry_ms(): number {
     return this.#context.keyspace.metExpiry_ms;
-  }
-
-  requireUpgraded(feature: string, version: ClusterVersion): void {
-    requireUpgraded(this.router, feature, version);
   }
 
   hasVersion(version: ClusterVersion): boolean {

@@ -1,6 +1,5 @@
 /** What all operations of a door share: the evaluator, and the ways to it. */
 
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { LeaderAccess } from '../../common/leader-operation.ts';
 import type { PhaseWatch } from '../../common/phase-watch.ts';
@@ -82,13 +81,13 @@ export class Executor extends Evaluator implements LeaderAccess, OrderContext {
     return classes !== '' && this.pubsub.mayHearEvents && /[^KEx]/.test(classes);
   }
 
-  /** Of a script. A leader before cluster version 4 that has to ask for one lets the rest of the window pass it. */
+  /** Whether the request is a script that publishes nothing, and whose text this node has. */
   isQuietAndKnown({ fullName }: Command, request: Request): boolean {
     const isQuiet =
       fullName === '@asuser'
         ? this.#quietScripts.isQuiet(request.string(2).toLowerCase(), request.tail(2))
         : this.#quietScripts.isQuiet(fullName, request);
-    return isQuiet && this.hasVersion(ClusterVersion.v0_4) && this.scripts.whenKnown(request) === undefined;
+    return isQuiet && this.scripts.whenKnown(request) === undefined;
   }
 
   nextLaneId(): number {

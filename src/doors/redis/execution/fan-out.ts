@@ -3,7 +3,6 @@
  * and steps that visit every tablet (KEYS, DBSIZE, FLUSHALL ...). Each part is atomic; the whole is only if it is a split read.
  */
 
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { isDatabaseSlot, type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
 import { type ReplyHolder, replyBytes } from '../protocol/reply-writer.ts';
@@ -25,7 +24,7 @@ export function startSplit(
   const { executor } = connection.door;
   const stale = connection.readOnly && command.isReadOnly && connection.tracked === undefined;
   const split = new SplitCommand(executor, command, request, connection.resp3, reply);
-  if (!command.isWrite && !stale && executor.hasVersion(ClusterVersion.v0_4)) {
+  if (!command.isWrite && !stale) {
     const read = new SplitRead(split, connection);
     if (isInLane) for (const step of read.toSteps()) connection.order.submit(step);
     else read.start();

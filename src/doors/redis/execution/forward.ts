@@ -1,7 +1,6 @@
 /**
- * Sends commands to a tablet's leader on another node, for clients of the single-endpoint port: a run in one call (run-codec.ts), or
- * at cluster version 3 each command in a call of its own (request-codec.ts). The leader's side is run-server.ts. If the replies of writes
- * are lost, lost-replies.ts finds out what became of them.
+ * Sends commands to a tablet's leader on another node, for clients of the single-endpoint port: a run in one call (run-codec.ts). The
+ * leader's side is run-server.ts. If the replies of writes are lost, lost-replies.ts finds out what became of them.
  */
 
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
@@ -12,7 +11,6 @@ import {
   Ending,
   type LeaderOperation,
   RETRY_DELAY_MS,
-  sendToLeader,
   tryAgain,
 } from '../../common/leader-operation.ts';
 import type { PhaseWatch } from '../../common/phase-watch.ts';
@@ -23,7 +21,6 @@ import type { DoorStatistics } from '../stats/statistics.ts';
 import { machineWall_ms } from './absence.ts';
 import type { InquiryContext } from './inquiry.ts';
 import { LostReplies, type NumberedRun } from './lost-replies.ts';
-import { encodeRequest } from './request-codec.ts';
 import { encodeAbandon, encodeMore, encodeRun, RepliesReader, type RunCommand } from './run-codec.ts';
 import type { Topology } from './topology.ts';
 
@@ -64,10 +61,6 @@ export class Forwarder implements RunSender {
   send(node: NodeId, steps: readonly Forwarded[], place: RunPlace): void {
     const { router, statistics } = this.#context;
     statistics.forwardedOut += steps.length;
-    if (!hasVersion(router.view(), ClusterVersion.v0_4)) {
-      this.#sendEach(node, steps, place);
-      return;
-    }
     const run = { node, steps, place, numbered: this.#number(steps), answered: 0 };
     const request = encodeRun(steps, place, steps[0]?.owner.requester, run.numbered?.number);
     router.call(node, Service.redisCommand, request, (reply, sent) => {
@@ -79,8 +72,7 @@ export class Forwarder implements RunSender {
   /** Undefined for a run that needs no receipts, or can have none: the log of a standby takes nothing from clients. */
   #number(steps: readonly Forwarded[]): NumberedRun | undefined {
     const { router, clock, phase, peerClocks } = this.#context;
-    if (steps.every(isRepeatable) || phase.isReadOnly || !hasVersion(router.view(), ClusterVersion.v0_6))
-      return undefined;
+    if (steps.every(isRepeatable) || phase.isReadOnly) return undefined;
     this.#lastNumber = (this.#lastNumber % RUN_NUMBER_MAX) + 1;
     const number = this.#lastNumber;
     const sentAt_ms = clock.monotonic_ms();
@@ -137,22 +129,6 @@ export class Forwarder implements RunSender {
     else if (ending === Ending.notExecuted) tryAgain(step, this.#context);
     else if (ending === Ending.overloaded || ending === Ending.unavailable) step.end(ending);
     else if (!step.answered(ending, step.replyBuffer)) completeWithoutResult(step, this.#context, Outcome.unknown);
-  }
-
-  #sendEach(node: NodeId, steps: readonly Forwarded[], { lane, position, isFollowing, ticket }: RunPlace): void {
-    for (const [index, step] of steps.entries()) {
-      const { request, keySlot, resp3, mapEpoch, owner, term } = step;
-      const place = {
-        lane,
-        position: (position + index) >>> 0,
-        isFollowing: isFollowing || index > 0,
-        term,
-        ticket,
-        endsClaim: ticket !== 0 && index === steps.length - 1,
-      };
-      const bytes = encodeRequest(request, keySlot, resp3, mapEpoch, owner.requester, place);
-      sendToLeader(step, this.#context, node, Service.redisCommand, bytes);
-    }
   }
 }
 

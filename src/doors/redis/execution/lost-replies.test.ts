@@ -141,17 +141,15 @@ test('a pipeline only waits while its node has yet to learn of a new term, as af
   expect(await pipeline('INCR a|INCR c')).toEqual([1, 1]);
 });
 
-test("a window's run is evaluated in no later term than its sender knew, also if its claim is older than version 6", async () => {
+test("a window's run is evaluated in no later term than its sender knew, also if its grant names no term", async () => {
   const router = doors.cluster.router(1);
   const known = router.view();
-  const view = vi.spyOn(router, 'view');
-  view.mockReturnValue({ ...known, upgrade: { from: ClusterVersion.v0_5, waitsFor: ['n3'] } });
+  const view = vi.spyOn(router, 'view').mockReturnValue(known);
   const call = router.call.bind(router);
   router.call = (node, service, request, onReply) =>
-    call(node, service, request, (reply, sent) => {
-      if (service === Service.redisClaims && node === 3) view.mockReturnValue(known);
-      onReply(reply, sent);
-    });
+    call(node, service, request, (reply, sent) =>
+      onReply(service === Service.redisClaims ? (reply?.subarray(0, 6) ?? null) : reply, sent),
+    );
   doors.cluster.setLeader(tabletOf('a'), 2);
   await doors.cluster.elected();
   const replies = await pipeline('INCR a|INCR c');
@@ -216,15 +214,6 @@ test('without a leader the outcome stays unknown', async () => {
   loseRun('replies', () => doors.cluster.unreachable.add(2));
   expect(await client.line('INCR a')).toMatch(/^-TIMEOUT/);
   expect(doors.doors[0]?.statistics.unknownOutcomes).toBe(1);
-});
-
-test('below cluster version 6 no entry has receipts, and a lost reply is TIMEOUT', async () => {
-  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['n3'] };
-  doors.cluster.version += 1;
-  const propose = vi.spyOn(doors.cluster.storeOf(slotOfString('a')).replica.raft, 'propose');
-  loseRun('replies');
-  expect(await client.line('INCR a')).toMatch(/^-TIMEOUT/);
-  expect(propose.mock.calls.map(([data]) => data[0])).toEqual([1]);
 });
 
 test.each([Outcome.unavailable, Outcome.overloaded])(

@@ -1,9 +1,9 @@
 /**
- * A run of commands on its way to a leader, and their replies, from cluster version 4 on. Numbers are little-endian. A command's bytes
+ * A run of commands on its way to a leader, and their replies. Numbers are little-endian. A command's bytes
  * go as they came, with the places of its arguments, and replies keep their form: neither node parses them or cuts them out.
  *
  * Run:      4 | flags u8 | lane u32 | position u32 | ticket u32 | NOLOOP id u48 | mark | number u48 if it is numbered | command*
- * Flags:    1 following, 2 NO-TOUCH, 4 marked, 8 numbered: its leader records receipts, from cluster version 6 on
+ * Flags:    1 following, 2 NO-TOUCH, 4 marked, 8 numbered: its leader records receipts
  * Command:  slot u16 (0x8000 RESP3) | term u48 | epoch of the database map u32 | offsets u32 | (offset u32)* | bytes up to the last offset
  * More:     5 | rest u32
  * Abandon:  6 | lane u32 | position u32
@@ -18,7 +18,7 @@ import type { Requester } from '../protocol/pending-reply.ts';
 import { Constant, ReplyForm, type ReplyHolder, replyBytes } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
 
-/** The first byte. Lower ones are versions of request-codec.ts. */
+/** The first byte. */
 export const RunAsk = { run: 4, more: 5, abandon: 6, inquire: 7, inquireWithReading: 8 } as const;
 const Flag = { following: 1, noTouch: 2, marked: 4, numbered: 8 } as const;
 const RESP3 = 0x8000;
@@ -44,7 +44,6 @@ export interface RunCommand {
 
 export interface DecodedRun extends RunPlace, Requester {
   readonly commands: readonly RunCommand[];
-  readonly endsClaim: boolean;
   /** 0 if it wants no receipts. */
   readonly number: number;
 }
@@ -126,7 +125,6 @@ export function decodeRun(bytes: Buffer): DecodedRun | undefined {
     position: get32(bytes, 6),
     isFollowing: (flags & Flag.following) !== 0,
     ticket: get32(bytes, 10),
-    endsClaim: true,
     number: isNumbered ? get48(bytes, RUN_HEADER_BYTES) : 0,
     mark: (flags & Flag.marked) === 0 ? undefined : getMark(bytes, 20),
     noTouch: (flags & Flag.noTouch) !== 0,

@@ -1,21 +1,14 @@
-/**
- * Answers what other nodes forward (forward.ts).
- *
- * At cluster version 3 a call has one command, and its reply is:
- * ending u8 (common/leader-operation.ts) | for `done` and `REFUSED`: the reply as RESP; for `OTHER_SLOT`: the slot's digits
- */
+/** Answers what other nodes forward (forward.ts). */
 
 import type { Timer } from '../../../base/clock.ts';
 import { type NodeId, Service } from '../../../cluster/view.ts';
 import { Ending, encodeAnswer } from '../../common/leader-operation.ts';
 import { Arrivals } from '../order/arrivals.ts';
-import { Constant, replyBytes } from '../protocol/reply-writer.ts';
+import { Constant } from '../protocol/reply-writer.ts';
 import type { CommandTable } from '../table/command-table.ts';
 import type { Executor } from './executor.ts';
 import { decodeQuestion, Inquiry } from './inquiry.ts';
 import { MarkedReads } from './marked-reads.ts';
-import { type CommandOperation, OTHER_SLOT, REFUSED } from './operation.ts';
-import { decodeRequest } from './request-codec.ts';
 import {
   type DecodedRun,
   decodeAbandon,
@@ -25,7 +18,7 @@ import {
   RunAsk,
   type RunReply,
 } from './run-codec.ts';
-import { ServedRun, UNKNOWN_COMMAND } from './served-run.ts';
+import { ServedRun } from './served-run.ts';
 
 type Respond = (reply: Uint8Array) => void;
 
@@ -55,7 +48,7 @@ export class RunServer {
       else if (request[0] === RunAsk.abandon) this.#serveAbandon(from, request, respond);
       else if (request[0] === RunAsk.inquire || request[0] === RunAsk.inquireWithReading)
         this.#serveInquiry(from, request, respond);
-      else this.#serveCommand(from, request, respond);
+      else respond(encodeAnswer(Ending.notExecuted));
     });
   }
 
@@ -108,39 +101,5 @@ export class RunServer {
     this.#rests.delete(id);
     rest?.timer.cancel();
     return rest?.run;
-  }
-
-  #serveCommand(from: NodeId, bytes: Buffer, respond: Respond): void {
-    const decoded = decodeRequest(bytes);
-    if (decoded === undefined) {
-      respond(encodeAnswer(Ending.done, UNKNOWN_COMMAND));
-      return;
-    }
-    if (decoded.place === undefined) {
-      // The sender has yet to learn that the cluster has reached version 3, and tries again.
-      respond(encodeAnswer(Ending.notExecuted));
-      return;
-    }
-    const { request, slot, resp3, mapEpoch, noTouch, noLoopId, place } = decoded;
-    const { lane, position, isFollowing, ticket, endsClaim, term } = place;
-    const commands = [{ request, keySlot: slot, resp3, term, mapEpoch }];
-    const run = {
-      commands,
-      lane,
-      position,
-      isFollowing,
-      ticket,
-      endsClaim,
-      mark: undefined,
-      number: 0,
-      noTouch,
-      noLoopId,
-    };
-    this.#accept(from, run).ask((replies) => {
-      const reply = replies[0] as CommandOperation;
-      const { ending } = reply;
-      const hasReply = ending === Ending.done || ending === OTHER_SLOT || ending === REFUSED;
-      respond(encodeAnswer(ending, hasReply ? replyBytes(reply) : undefined));
-    });
   }
 }

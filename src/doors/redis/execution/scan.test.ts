@@ -66,10 +66,6 @@ describe('SCAN', () => {
     const moveLeaders = (): void => {
       for (const { id, leader } of doors.cluster.tablets) doors.cluster.setLeader(id, ((leader ?? 0) % 3) + 1);
     };
-    const holdVersion = (isHeld: boolean): void => {
-      doors.cluster.upgrade = isHeld ? { from: 5, waitsFor: ['n2'] } : undefined;
-      doors.cluster.version += 1;
-    };
     beforeEach(() => client.call('MSET', ...keys.flatMap((key) => [key, '1'])));
 
     test('reads each key about once, also for two scans in step', async () => {
@@ -106,12 +102,6 @@ describe('SCAN', () => {
       }
       const seen = new Set(found);
       expect(keys.filter((key) => !seen.has(key)).length).toBe(0);
-    });
-
-    test('gives cursors that release 0.5 reads until version 6, and takes them afterwards', async () => {
-      holdVersion(true);
-      expect(Number((await step('0'))[0])).toBeLessThan(2 ** 52);
-      expect((await scanAll(['COUNT', '100'], async () => holdVersion(false))).sort()).toEqual(keys);
     });
   });
 

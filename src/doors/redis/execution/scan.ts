@@ -5,14 +5,13 @@
  *
  * Slots are returned whole while there are few keys in them. A slot with many keys (a hash tag in heavy use) is returned in parts:
  *
- * - With 2^52, from cluster version 6 on: in stored order. The bits are the number of the leader's bookmark with the next key's name.
+ * - With 2^52: in stored order. The bits are the number of the leader's bookmark with the next key's name.
  * - Without: in order of the hashes, and those of equal hash together. The bits are the next hash. Each part reads the whole slot.
  *
  * A scan without a bookmark begins the slot again in order of the hashes. That needs no state, so it ends however often leaders change.
  */
 
 import { threshold } from '../../../base/thresholds.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { globMatches } from '../keys/glob.ts';
 import { metaKey, metaRangeStart } from '../keys/key-layout.ts';
@@ -134,7 +133,7 @@ function scanInStoredOrder(
   const { bookmarks } = keyspace;
   const { term } = keyspace.transaction;
   const previous = position >= POSITION_RANGE ? position - POSITION_RANGE : undefined;
-  if (previous === undefined && (position > 0 || !context.hasVersion(ClusterVersion.v0_6))) return undefined;
+  if (previous === undefined && position > 0) return undefined;
   const from = previous === undefined ? metaRangeStart(slot, 0) : bookmarks.use(slot, previous);
   if (from === undefined || !bookmarks.hasNumber(slot, term)) return undefined;
   const count = Math.max(wanted, bookmarks.partKeys_min(slot, term));

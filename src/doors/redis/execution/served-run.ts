@@ -18,7 +18,7 @@ const PIECE_BYTES = threshold('redis.runReplyBytes', 2 * 1_048_576, 8);
 const PIECES_AHEAD_MAX = 2;
 
 /** For a newer node's command: it was not executed, and asking again would not help. */
-export const UNKNOWN_COMMAND = Buffer.from('-ERR this node does not know the command yet\r\n');
+const UNKNOWN_COMMAND = Buffer.from('-ERR this node does not know the command yet\r\n');
 
 type TakeReplies = (replies: readonly CommandOperation[], isLast: boolean) => void;
 
@@ -78,7 +78,7 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   }
 
   #makeOperations(table: CommandTable): void {
-    const { commands, position, ticket, endsClaim, mark } = this.#run;
+    const { commands, position, ticket, mark } = this.#run;
     const operations = this.#operations;
     const count = mark === undefined ? UNMARKED : this.#executor.marks.countOf(mark);
     for (const { request, keySlot, resp3, mapEpoch, term } of commands) {
@@ -103,7 +103,7 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
       if (operation.command.spec.split !== undefined) operation.moment_ms = 0;
       if (operation.command.isWrite) this.#lastWrite = operations.length;
       operations.push(operation);
-      operation.endsClaim = endsClaim && operations.length === commands.length;
+      operation.endsClaim = operations.length === commands.length;
       if (command?.spec.run === undefined) operation.finishWith(UNKNOWN_COMMAND);
     }
   }

@@ -62,7 +62,7 @@ test('a damaged text is taken if JSON.parse takes it, and means the same', async
 
 test('documents are bounded in depth, values and bytes, when read and when stored', () => {
   const nested = (depth: number) => '['.repeat(depth) + ']'.repeat(depth);
-  const printDocument = (root: JsonValue) => new Paginator(new PageStore()).print(root, false);
+  const printDocument = (root: JsonValue) => new Paginator(new PageStore()).print(root);
   expect(printDocument(parseJson(nested(128)))?.toString()).toBe(nested(128));
   expect(() => parseJson(nested(129))).toThrow(LimitText.depth);
   expect(() => parseJson('['.repeat(1_000_000))).toThrow(LimitText.depth);

@@ -1,5 +1,5 @@
 /**
- * The entries of a document in pages, as one command sees them. From cluster version 5 on.
+ * The entries of a document in pages, as one command sees them.
  *
  *   'o'               -> the outline (outline.ts)
  *   'p' | number u32  -> a page

@@ -45,7 +45,7 @@ export class Paginator {
   }
 
   /** The whole text, or undefined when the document has gone to the store. Throws a ReplyError beyond the limits. */
-  print(root: JsonValue, mayUsePages: boolean): Buffer | undefined {
+  print(root: JsonValue): Buffer | undefined {
     const placed = this.#place(root, 0);
     if (typeof placed === 'string') {
       const text = Buffer.from(placed);
@@ -54,7 +54,7 @@ export class Paginator {
     }
     const { bytes, values } = totalsOf(placed);
     checkLimits(bytes, values);
-    if (!mayUsePages || bytes <= WHOLE_PAGES * PAGE_BYTES.value) return joinPages(placed, (page) => this.#textOf(page));
+    if (bytes <= WHOLE_PAGES * PAGE_BYTES.value) return joinPages(placed, (page) => this.#textOf(page));
     this.#store.update(placed, this.#added);
     return undefined;
   }

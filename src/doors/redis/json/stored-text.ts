@@ -50,10 +50,10 @@ export class StoredText {
   }
 
   /** Throws a ReplyError beyond the limits of a document. `budget` pays for what is printed. */
-  set(root: JsonValue, mayUsePages: boolean, budget?: Budget): void {
+  set(root: JsonValue, budget?: Budget): void {
     const store = this.#content instanceof PageStore ? this.#content : new PageStore();
     const paginator = new Paginator(store);
-    this.#content = paginator.print(root, mayUsePages) ?? store;
+    this.#content = paginator.print(root) ?? store;
     if (this.#content !== store) this.#id = undefined;
     budget?.spendOnText(paginator.length);
   }

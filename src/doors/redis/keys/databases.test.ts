@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import type { Connection } from '../connection/connection.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { KEY_NAME_BYTES_MAX } from '../execution/context.ts';
 import { askLeader } from '../execution/fan-out.ts';
-import { encodeRequest } from '../execution/request-codec.ts';
+import { findNoReceipts } from '../execution/lost-replies.test-support.ts';
+import { encodeRun } from '../execution/run-codec.ts';
 import { Request } from '../protocol/request.ts';
 import { arrayElements, bulkPayload, integerValue } from '../protocol/resp-reader.ts';
 import { slotOfString } from '../protocol/slot.ts';
@@ -137,8 +137,7 @@ test('of clients that MOVE one key at once, one succeeds, and no increment is lo
 test('a MOVE whose copy has an unknown outcome keeps the key', async () => {
   doors.clock.standStill = true;
   await last('SET k v');
-  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['n2'] };
-  doors.cluster.version += 1;
+  findNoReceipts();
   doors.cluster.nextOutcome = Outcome.unknown;
   expect(await last('MOVE k 2')).toMatch(/^-TIMEOUT/);
   expect(await last('GET k')).toBe('v');
@@ -168,8 +167,15 @@ test('SWAPDB reaches blocked and watching clients, events and the cluster port',
 
 test('a node that has missed a SWAPDB cannot write', async () => {
   await last('SWAPDB 1 2');
-  const place = { lane: 1, position: 0, isFollowing: false, term: 2 ** 40, ticket: 0, endsClaim: false };
-  const stale = encodeRequest(Request.of('SET', 'k', 'v'), slotOfDatabase(1), false, 0, undefined, place);
+  const place = { lane: 1, position: 0, isFollowing: false, ticket: 0, mark: undefined };
+  const set = {
+    request: Request.of('SET', 'k', 'v'),
+    keySlot: slotOfDatabase(1),
+    resp3: false,
+    mapEpoch: 0,
+    term: 2 ** 40,
+  };
+  const stale = encodeRun([set], place, undefined, undefined);
   const reply = await new Promise((resolve) => doors.cluster.routers[1]?.call(1, Service.redisCommand, stale, resolve));
   expect(String(reply)).toContain('TRYAGAIN databases were swapped');
   expect(doors.cluster.entries().size).toBe(0);

@@ -1,4 +1,4 @@
-/** Strings in pieces and documents in pages. A cluster that is held at version 4 stores them whole, and serves as the model. */
+/** Strings in pieces and documents in pages. */
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { shrinkThresholds, shrunkThresholds } from '../../../base/thresholds.ts';
@@ -8,8 +8,11 @@ import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { startDoors } from '../door.test-support.ts';
 import { LimitText } from '../json/limits.ts';
 import { type Outline, totalsOf } from '../json/outline.ts';
+import { slotOfString } from '../protocol/slot.ts';
 import { keyItems } from '../restore/key-items.ts';
 import { ELEMENT_PREFIX_BYTES } from './key-layout.ts';
+import { Keyspace } from './keyspace.ts';
+import { headerBytes, ValueType } from './value.ts';
 
 const SEEDS = Number(process.env['LARGE_VALUE_SEEDS'] ?? '3');
 const MEGABYTE = 'x'.repeat(1_000_000);
@@ -26,16 +29,19 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-async function start(version = 5) {
+async function start() {
   const { cluster, doors, single, stop } = await startDoors(1, 1, { deadline_ms: 30_000 });
   onTestFinished(stop);
-  const setVersion = (from: number): void => {
-    cluster.upgrade = from < 5 ? { from, waitsFor: ['n2'] } : undefined;
-    cluster.version += 1;
-  };
-  setVersion(version);
   const elements = () => [...cluster.entries()].filter(([key]) => key[3] === '\0' && key[6] === 'e');
-  return { cluster, doors, client: await single(), elements, setVersion };
+  /** As old releases stored a string or a document of any size. */
+  const storeWhole = (key: string, type: ValueType, text: string): void => {
+    const keyspace = new Keyspace();
+    keyspace.bind(cluster.storeOf(0).transaction());
+    const value = keyspace.newValue(type, 0, 0, text.length);
+    value.latin1Write(text, headerBytes(0));
+    keyspace.put(slotOfString(key), key, value, 0);
+  };
+  return { cluster, doors, client: await single(), elements, storeWhole };
 }
 
 /** Each of the commands reads and writes little. */
@@ -60,10 +66,9 @@ async function expectCheap({ client }: Awaited<ReturnType<typeof start>>, lines:
 }
 
 test('a part of a large string costs what it touches', async () => {
-  const rig = await start(4);
-  await rig.client.line(`SET k ${MEGABYTE}`);
+  const rig = await start();
+  rig.storeWhole('k', ValueType.string, MEGABYTE);
   expect(rig.elements()).toHaveLength(0);
-  rig.setVersion(5);
   await rig.client.line('EXPIRE k 9000');
   expect(rig.elements()).toHaveLength(1);
   await expectCheap(rig, 'PERSIST k|EXPIRE k 8000|STRLEN k|RENAME k {k}2|RENAME {k}2 k');
@@ -124,10 +129,14 @@ test('pages that a command does not read count towards the limits', async () => 
   expect(await client.line('JSON.ARRAPPEND k . 1')).toBe(`-${LimitText.values}`);
 });
 
-test('values of version 4 are cut after the upgrade, reclaimed, and restored', async () => {
-  const { cluster, doors, client, elements, setVersion } = await start(4);
-  await client.last(`SET s ${MEGABYTE}|JSON.SET j $ ${DOCUMENT}`);
-  setVersion(5);
+test('large values that are stored whole are read, cut at a change, reclaimed, and restored', async () => {
+  const { cluster, doors, client, elements, storeWhole } = await start();
+  storeWhole('s', ValueType.string, MEGABYTE);
+  storeWhole('j', ValueType.json, DOCUMENT);
+  expect([(await client.line('GET s')) === MEGABYTE, (await client.line('JSON.GET j')) === DOCUMENT]).toEqual([
+    true,
+    true,
+  ]);
   await client.last('APPEND s y|JSON.SET j n 1');
   expect(elements().length).toBeGreaterThan(300);
   const items = [...keyItems(cluster.storeOf(0).transaction(), cluster.tabletOf(0), '*', 'salt')];
@@ -175,17 +184,26 @@ test.each(
     { seed, size: 'redis.jsonPageBytes', prefix: 'JSON.', commands: JSON_COMMANDS },
   ]).flat(),
 )('a small $size changes no reply, seed $seed', async ({ seed, size, prefix, commands }) => {
-  for (let draw = seed * 100; !(size in shrunkThresholds()); draw += 1) shrinkThresholds(draw);
-  const [cut, whole] = [await start(), await start(4)];
   const random = new Prng(seed);
   const templates = [...commands.split(/\||\n */).map((command) => prefix + command), ...KEY_COMMANDS];
+  const lines = Array.from({ length: 400 }, () => fill(random.pick(templates), random));
+  const run = async ({ client }: Awaited<ReturnType<typeof start>>, line: string) => [
+    await client.line(line),
+    await client.line('DUMP {t}a'),
+  ];
+  // At the usual sizes all these values stay whole, so that cluster is the model.
+  const whole = await start();
+  const expected: unknown[] = [];
+  for (const [step, line] of lines.entries()) {
+    expected.push(await run(whole, line));
+    if (step % 20 === 0) expect(whole.elements()).toEqual([]);
+  }
+  for (let draw = seed * 100; !(size in shrunkThresholds()); draw += 1) shrinkThresholds(draw);
+  const cut = await start();
   let wasCut = false;
-  for (let step = 0; step < 400; step += 1) {
-    const command = fill(random.pick(templates), random);
-    for (const line of [command, 'DUMP {t}a'])
-      expect(await cut.client.line(line), command).toEqual(await whole.client.line(line));
+  for (const [step, line] of lines.entries()) {
+    expect(await run(cut, line), line).toEqual(expected[step]);
     if (step % 20 !== 0) continue;
-    expect(whole.elements()).toEqual([]);
     wasCut ||= cut.elements().length > 0;
     expectNoLostPages(cut.elements());
   }

@@ -25,7 +25,7 @@ export const TYPE_NAMES = ['none', 'string', 'hash', 'list', 'set', 'zset', 'str
 
 export const ValueFlag = {
   hasExpire: 1,
-  /** Elements are entries of their own ('e' keys). From cluster version 5 on, so may be the pieces of a string or document. */
+  /** Elements are entries of their own ('e' keys). So may be the pieces of a string or document. */
   elementsOutside: 2,
   /** A string that was changed in place: OBJECT ENCODING calls it raw, whatever its length. */
   changedInPlace: 4,

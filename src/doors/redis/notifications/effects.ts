@@ -23,7 +23,6 @@ export interface Audience {
   readonly meter: MemoryMeter | undefined;
   /** Where clients can watch keys. */
   readonly absentKeys?: AbsentKeys;
-  requireUpgraded(feature: string, version: ClusterVersion): void;
   hasVersion(version: ClusterVersion): boolean;
   readonly pubsub: {
     /** Whether a client of some node caches keys. */

@@ -10,16 +10,14 @@
  * The claim of a split read (`claimInTurn`) is the exception to 1 and 2. It waits behind the commands that wait for its slots already,
  * then takes the slots beside their writers, and is granted when those have ended. Windows never wait, so they do end.
  *
- * Request: 1 | (slot u16, with 0x8000 for a write)*     Reply: ticket u32 | slots granted u16
- *          2 | ticket u32                               releases it
- *          3 | (key part u8 | slot u16)*                as 1, from cluster version 4 on
- *          4 | the same                                 from version 6 on; the reply goes on with (slot u16 | term u48) for each tablet
+ * Request: 4 | (key part u8 | slot u16, with 0x8000 for a write)*     Reply: ticket u32 | slots granted u16 | (slot u16 | term u48)*
+ *          2 | ticket u32                                             releases it
+ * The reply has a slot and the term of each tablet that the claim holds.
  * A further byte behind the slots asks to wait in turn. Release 0.6 does not read it, and grants what is free.
  */
 
 import type { Clock } from '../../../base/clock.ts';
 import { IdTable } from '../../../base/id-table.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import {
   type ClusterView,
   type NodeId,
@@ -35,7 +33,7 @@ import { type Hold, TabletHolds } from './tablet-holds.ts';
 
 /** Added to a slot that is to be written. */
 export const WRITES = 0x8000;
-/** In place of a slot, from cluster version 4 on: the slots on both sides are of one step, and so have to be of one tablet. */
+/** In place of a slot: the slots on both sides are of one step, and so have to be of one tablet. */
 export const SAME_TABLET = 0x7fff;
 /** Added to a slot that is to be written, times the part that its key is in. Part 0 is the whole slot. */
 export const KEY_PART = 0x1_0000;
@@ -50,8 +48,9 @@ const SWEEP_MS = 500;
 const IDLE_SWEEPS_MAX = 4;
 /** So many more while its next step waits for the disk. */
 const SUSPENDED_SWEEPS = 16;
-const Ask = { claim: 1, release: 2, claimParts: 3, claimWithTerms: 4 } as const;
+const Ask = { release: 2, claim: 4 } as const;
 const IN_TURN = 1;
+const SLOT_BYTES = 3;
 const GRANT_BYTES = 6;
 const TERM_BYTES = 8;
 
@@ -128,13 +127,11 @@ export class Claims {
   #ask(node: NodeId, slots: readonly number[], isInTurn: boolean, done: (grant: Grant) => void): void {
     const view = this.#topology.view();
     const { layout } = this.#topology;
-    const hasParts = hasVersion(view, ClusterVersion.v0_4);
-    const request = Buffer.allocUnsafe(1 + (hasParts ? 3 : 2) * slots.length + (isInTurn ? 1 : 0));
+    const request = Buffer.allocUnsafe(1 + SLOT_BYTES * slots.length + (isInTurn ? 1 : 0));
     let at = 0;
-    if (hasVersion(view, ClusterVersion.v0_6)) request[at++] = Ask.claimWithTerms;
-    else request[at++] = hasParts ? Ask.claimParts : Ask.claim;
+    request[at++] = Ask.claim;
     for (const slot of slots) {
-      if (hasParts) request[at++] = slot >> 16;
+      request[at++] = slot >> 16;
       request[at++] = slot >> 8;
       request[at++] = slot;
     }
@@ -220,19 +217,17 @@ export class Claims {
     const slots: number[] = [];
     let isInTurn = false;
     if (request[0] === Ask.release && request.length === 5) this.releaseHere(request.readUInt32BE(1));
-    else if (request[0] === Ask.claim || request[0] === Ask.claimParts || request[0] === Ask.claimWithTerms) {
-      const width = request[0] === Ask.claim ? 2 : 3;
+    else if (request[0] === Ask.claim) {
       let at = 1;
-      for (; at + width <= request.length; at += width) slots.push(request.readUIntBE(at, width));
+      for (; at + SLOT_BYTES <= request.length; at += SLOT_BYTES) slots.push(request.readUIntBE(at, SLOT_BYTES));
       isInTurn = request[at] === IN_TURN;
     }
-    const withTerms = request[0] === Ask.claimWithTerms;
-    if (isInTurn) this.#grantInTurn(slots, (grant) => respond(this.#encode(grant, withTerms)));
-    else respond(this.#encode(this.#grant(slots, false), withTerms));
+    if (isInTurn) this.#grantInTurn(slots, (grant) => respond(this.#encode(grant)));
+    else respond(this.#encode(this.#grant(slots, false)));
   }
 
-  #encode({ ticket, count }: Grant, withTerms: boolean): Buffer {
-    const claim = withTerms && count > 0 ? this.#byTicket.get(ticket) : undefined;
+  #encode({ ticket, count }: Grant): Buffer {
+    const claim = count > 0 ? this.#byTicket.get(ticket) : undefined;
     const reply = Buffer.allocUnsafe(GRANT_BYTES + TERM_BYTES * (claim?.holds.length ?? 0));
     let at = reply.writeUInt16BE(count, reply.writeUInt32BE(ticket));
     claim?.holds.forEach(({ term }, index) => {

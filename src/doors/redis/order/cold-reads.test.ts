@@ -1,9 +1,9 @@
 /** Commands that wait for the disk. Node 1 leads the slot of `b`, and node 2 that of `a`. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { Service } from '../../../cluster/view.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { findNoReceipts } from '../execution/lost-replies.test-support.ts';
 import { ServedRun } from '../execution/served-run.ts';
 import { metaKey } from '../keys/key-layout.ts';
 import { slotOfString } from '../protocol/slot.ts';
@@ -106,8 +106,7 @@ test('the steps of a window that have waited in the router together do not pass 
 test('a forwarded write is not evaluated once its link has broken, since its client may have gone on', async () => {
   const link = { isOpen: true };
   Object.assign(doors.cluster.router(2), { linkWith: () => link });
-  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['n2'] };
-  doors.cluster.version += 1;
+  findNoReceipts();
   doors.cluster.loseNextReply = true;
   const replies = send(await doors.single(), 'SET {a}cold 1');
   await expect.poll(() => disk.waits).toBe(1);

@@ -1,11 +1,11 @@
 /** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis/order.test.ts. */
 
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { findNoReceipts } from '../execution/lost-replies.test-support.ts';
 import { slotOf, slotOfString } from '../protocol/slot.ts';
 import { PreparedInbox } from '../pubsub/prepared.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
@@ -111,9 +111,8 @@ test('a read that finds its replica damaged is tried again', async () => {
   expect(await replies).toEqual([null]);
 });
 
-test('below cluster version 6, a write that was given up does not take effect behind a later window', async () => {
-  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['n2'] };
-  doors.cluster.version += 1;
+test('a write that was given up does not take effect behind a later window', async () => {
+  findNoReceipts();
   const client = await doors.single(1);
   const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);
@@ -294,14 +293,6 @@ test('large replies of a run come in pieces, and in their order', async () => {
   const lengths = replies.map((reply) => (typeof reply === 'string' ? reply.length : reply));
   expect(lengths).toEqual(replies.map((_, index) => 1_000_001 + (index >> 1)));
   expect(doors.cluster.calls - before).toBeGreaterThanOrEqual(4);
-});
-
-test('at cluster version 3 each command is forwarded by itself', async () => {
-  doors.cluster.upgrade = { from: 3, waitsFor: ['n2'] };
-  doors.cluster.version += 1;
-  doors.cluster.refusalOf = (request) => ((request[0] as number) > 3 ? Buffer.from('\0-ERR unknown\r\n') : null);
-  const replies = await pipeline(await doors.single(1), 'INCR a|PUBLISH c m|INCR b|INCR a|MGET a b|GET a|GET b');
-  expect(replies).toEqual([1, 0, 1, 2, ['2', '1'], '2', '1']);
 });
 
 test('a part whose tablet has been split is divided in its place', async () => {

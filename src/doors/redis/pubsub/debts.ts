@@ -127,7 +127,7 @@ export class Debts {
   /** What `Witness.take` reads. */
   statement(): Buffer {
     const debts = Array.from(this.#debts, ([node, { isKept }]) => (isKept ? KEPT : '') + node);
-    return encodeRequest(Request.from([Word.debts, this.#life, ...debts]), 0, false);
+    return encodeRequest(Request.from([Word.debts, this.#life, ...debts]));
   }
 
   /** Witnesses that have not heard from this node may have taken it for dead, and forgotten its debts. */
@@ -222,8 +222,8 @@ export class Witness {
     let open = untold.length;
     if (open === 0) done();
     for (const { id } of untold) {
-      this.#router.call(id, Service.redisPubSub, encodeRequest(Request.from([Word.askDebts]), 0, false), (reply) => {
-        const statement = reply === null ? undefined : decodeRequest(reply)?.request;
+      this.#router.call(id, Service.redisPubSub, encodeRequest(Request.from([Word.askDebts])), (reply) => {
+        const statement = reply === null ? undefined : decodeRequest(reply);
         if (statement !== undefined && !this.#told.has(id)) this.take(id, statement);
         if (--open === 0) done();
       });
@@ -266,7 +266,7 @@ export class Witness {
     });
     for (const node of open) {
       const words = [Word.settle, this.#told.get(node)?.life ?? '', String(tablet), String(term)];
-      const request = encodeRequest(Request.from(words), 0, false);
+      const request = encodeRequest(Request.from(words));
       this.#router.call(node, Service.redisPubSub, request, (reply) => end(node, reply));
     }
   }

@@ -38,7 +38,7 @@ interface Question extends Keeper {
 }
 
 const isSame = (a: Keeper, b: Keeper): boolean => a.node === b.node && a.life === b.life;
-const encode = (words: string[]): Buffer => encodeRequest(Request.from(words), 0, false);
+const encode = (words: string[]): Buffer => encodeRequest(Request.from(words));
 
 export function encodeKeepers(keepers: readonly Keeper[]): Buffer {
   return encode([Word.keepers, ...keepers.flatMap(({ node, life }) => [String(node), life])]);
@@ -215,7 +215,7 @@ export class GapGuard {
 
   #call(node: NodeId, request: Buffer, onReply: (reply: Request | undefined) => void): void {
     this.#router.call(node, Service.redisPubSub, request, (reply) =>
-      onReply(reply === null ? undefined : decodeRequest(reply)?.request),
+      onReply(reply === null ? undefined : decodeRequest(reply)),
     );
   }
 

@@ -111,7 +111,7 @@ export class News {
     if (reader.isBusy) return;
     reader.isBusy = true;
     const { waiters, isCurrent } = reader;
-    const request = encodeRequest(this.#take(reader), 0, false);
+    const request = encodeRequest(this.#take(reader));
     this.#router.call(node, Service.redisPubSub, request, (reply) => {
       reader.isBusy = false;
       if (reply !== null && !isCurrent) this.#onCaughtUp();

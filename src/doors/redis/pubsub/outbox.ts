@@ -238,7 +238,7 @@ export class Outbox {
     batch.isClosed = true;
     batch.wasSent = true;
     this.#called_ms = this.#clock.monotonic_ms();
-    const request = encodeRequest(Request.from(this.#wordsOf(batch)), 0, false);
+    const request = encodeRequest(Request.from(this.#wordsOf(batch)));
     const wasLate = batch.isLate;
     this.#router.call(this.#node, Service.redisPubSub, request, (reply) => {
       this.#isFailing = reply === null;

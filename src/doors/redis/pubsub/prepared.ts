@@ -6,7 +6,7 @@
  *
  * Where no commit comes, the subscribers are closed. So a placed message is as good as delivered, and nobody waits for its commit.
  *
- * Wire (`Service.redisPubSub`, from cluster version 4 on): `COMMIT id prepared committed`, with the counts for that node; `RENEW id`.
+ * Wire (`Service.redisPubSub`): `COMMIT id prepared committed`, with the counts for that node; `RENEW id`.
  */
 
 import type { NodeId } from '../../../cluster/view.ts';

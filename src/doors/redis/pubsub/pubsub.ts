@@ -5,7 +5,6 @@
 
 import type { Clock } from '../../../base/clock.ts';
 import { Repeater } from '../../../base/repeater.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
 import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
 import { globMatches } from '../keys/glob.ts';
@@ -77,7 +76,7 @@ export class PubSub {
     // A node that has been removed is not heard any more, and would count as one that died in debt.
     router.holdRemovals?.((node) => this.#witness.isDelivering(node));
     router.serve(Service.redisPubSub, (from, bytes, respond) => {
-      const request = decodeRequest(bytes)?.request;
+      const request = decodeRequest(bytes);
       if (request === undefined) respond(DONE);
       else this.#serve(from, request, bytes, respond);
     });
@@ -211,7 +210,7 @@ export class PubSub {
         if (this.#guard.isOpen(from)) respond(this.#takeBatch(from, request));
         else {
           // The transport uses its buffer again.
-          const copy = decodeRequest(Buffer.from(bytes))?.request as Request;
+          const copy = decodeRequest(Buffer.from(bytes)) as Request;
           this.#guard.hold((hasGap) => respond(this.#takeBatch(from, copy, hasGap)));
         }
         break;
@@ -259,7 +258,7 @@ export class PubSub {
       else this.onInvalidation(undefined);
       done();
     };
-    const request = encodeRequest(Request.of(Word.sync), 0, false);
+    const request = encodeRequest(Request.of(Word.sync));
     for (const { id } of asked)
       this.#router.call(id, Service.redisPubSub, request, (reply) => answered(reply?.equals(SETTLED) === true));
     this.#whenReported(self, answered);
@@ -301,7 +300,7 @@ export class PubSub {
   /** Not while clients cache keys: a write's invalidation has to arrive before the next message. */
   get mayPrepare(): boolean {
     if (this.#clock.monotonic_ms() < this.#preparesFrom_ms) return false;
-    return !this.isTracked && hasVersion(this.#router.view(), ClusterVersion.v0_4) && this.#reachesAll();
+    return !this.isTracked && this.#reachesAll();
   }
 
   #reachesAll(): boolean {
@@ -328,7 +327,7 @@ export class PubSub {
   #tell(node: NodeId, request: Request, retries: number): void {
     if (node === this.#router.view().self) this.#inbox.prepared.take(request);
     else {
-      this.#router.call(node, Service.redisPubSub, encodeRequest(request, 0, false), (reply) => {
+      this.#router.call(node, Service.redisPubSub, encodeRequest(request), (reply) => {
         if (reply === null && retries > 0)
           this.#clock.after(TELL_RETRY_MS, () => this.#tell(node, request, retries - 1));
       });

@@ -10,7 +10,7 @@ import { type Catalog, type CatalogRecords, CatalogRefusal, UNFENCED } from '../
 import { isReadOnly } from '../../../cluster/catalog/standby-record.ts';
 
 export const SCRIPT_SECTION = 'redis-scripts';
-/** The same for scripts that were sent to a standby, whose other section is the primary's. From cluster version 5. */
+/** The same for scripts that were sent to a standby, whose other section is the primary's. */
 const OWN_SECTION = 'standby-scripts';
 export const SCRIPTS_MAX = 2_000;
 export const SCRIPTS_BYTES_MAX = 16 * 1_048_576;

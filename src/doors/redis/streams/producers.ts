@@ -1,5 +1,5 @@
 /**
- * What idempotent XADD remembers: of each producer its last ids, for some time. Elements of the stream, from cluster version 3 on.
+ * What idempotent XADD remembers: of each producer its last ids, for some time. Elements of the stream.
  *
  *   'i'                       duration_s | size | producers | ids | added | repeated, each u48
  *   'j' | name                added_ms u48 | id of the entry

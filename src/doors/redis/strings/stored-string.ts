@@ -1,5 +1,5 @@
 /**
- * Reads a string. It is the payload of its metadata value, or from cluster version 5 on it may lie in pieces of one size:
+ * Reads a string. It is the payload of its metadata value, or it may lie in pieces of one size:
  *
  *   's' | index u32   -> the bytes from index * size on. What a piece lacks is zeros, and so is a missing piece.
  *

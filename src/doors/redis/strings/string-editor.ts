@@ -4,7 +4,6 @@
  */
 import { claimRoom, ROOM_DATA_BYTES_MIN } from '../../../base/room-before.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ElementSpace } from '../collections/element-space.ts';
 import { newLargeValue } from '../collections/large-value.ts';
 import { readLargeHead } from '../collections/payload.ts';
@@ -17,10 +16,6 @@ const UNCUT_PIECES = 2;
 /** At the least, every longer string has the encoding `raw`. */
 const ATTACHED_BYTES_MAX = threshold('redis.attachedStringBytes', 65_536, 44);
 
-interface EditContext extends StringPlace {
-  hasVersion(version: ClusterVersion): boolean;
-}
-
 /** Nothing is written before `save`. */
 export interface StringEditor {
   /** A copy of the bytes [start, end) as far as the string goes. */
@@ -31,17 +26,16 @@ export interface StringEditor {
 }
 
 /** Opens the string with the metadata value `before`, undefined for none, with zeros behind it until it has `bytes_min` bytes. */
-export function editString(context: EditContext, before: Buffer | undefined, bytes_min: number): StringEditor {
+export function editString(context: StringPlace, before: Buffer | undefined, bytes_min: number): StringEditor {
   const length = Math.max(lengthOf(before), bytes_min);
   const isInPieces =
-    (before !== undefined && hasFlag(before, ValueFlag.elementsOutside)) ||
-    (length > UNCUT_PIECES * PIECE_BYTES.value && context.hasVersion(ClusterVersion.v0_5));
+    (before !== undefined && hasFlag(before, ValueFlag.elementsOutside)) || length > UNCUT_PIECES * PIECE_BYTES.value;
   return isInPieces ? new PieceEditor(context, before, length) : new PayloadEditor(context, before, length);
 }
 
 /** Sets a key to the bytes source[start, end). A large string becomes a single piece, so that listing keys and TTL do not read it. */
 export function setString(
-  context: EditContext,
+  context: StringPlace,
   key: string,
   source: Buffer,
   start: number,
@@ -49,7 +43,7 @@ export function setString(
   expire_ms: number,
 ): void {
   const { keyspace, slot } = context;
-  if (!isDetached(context, end - start)) {
+  if (end - start <= ATTACHED_BYTES_MAX.value) {
     keyspace.putString(slot, key, source, start, end, expire_ms);
     return;
   }
@@ -58,10 +52,6 @@ export function setString(
   const id = idOfSinglePiece(keyspace.findStored(slot, key)) ?? keyspace.newCollectionId(slot);
   const piece = (bytes.length >= ROOM_DATA_BYTES_MIN ? claimRoom(bytes, 0) : null) ?? Buffer.from(bytes);
   keyspace.put(slot, key, putSinglePiece(context, id, piece, expire_ms), expire_ms);
-}
-
-function isDetached(context: EditContext, bytes: number): boolean {
-  return bytes > ATTACHED_BYTES_MAX.value && context.hasVersion(ClusterVersion.v0_5);
 }
 
 function idOfSinglePiece(value: Buffer | undefined): string | undefined {
@@ -82,19 +72,19 @@ function putSinglePiece({ keyspace, slot }: StringPlace, id: string, piece: Buff
  * For a command that writes a metadata value again with another name or expiry time. A large string moves out of it, so that
  * the next such command is cheap. It becomes a single piece, which GET need not copy. The result has to be stored.
  */
-export function detachString(context: EditContext, value: Buffer): Buffer {
+export function detachString(context: StringPlace, value: Buffer): Buffer {
   if (typeOf(value) !== ValueType.string || hasFlag(value, ValueFlag.elementsOutside)) return value;
-  if (!isDetached(context, lengthOf(value))) return value;
+  if (lengthOf(value) <= ATTACHED_BYTES_MAX.value) return value;
   const id = context.keyspace.newCollectionId(context.slot);
   return putSinglePiece(context, id, bytesOf(context, value), expireOf(value));
 }
 
 class PayloadEditor implements StringEditor {
-  readonly #context: EditContext;
+  readonly #context: StringPlace;
   readonly #value: Buffer;
   readonly #from: number;
 
-  constructor(context: EditContext, before: Buffer | undefined, length: number) {
+  constructor(context: StringPlace, before: Buffer | undefined, length: number) {
     const expire_ms = before === undefined ? 0 : expireOf(before);
     this.#context = context;
     this.#from = headerBytes(expire_ms);
@@ -117,7 +107,7 @@ class PayloadEditor implements StringEditor {
 }
 
 class PieceEditor implements StringEditor {
-  readonly #context: EditContext;
+  readonly #context: StringPlace;
   readonly #before: StoredString;
   readonly #length: number;
   readonly #expire_ms: number;
@@ -126,7 +116,7 @@ class PieceEditor implements StringEditor {
   readonly #id: string | undefined;
   readonly #changed = new Map<number, Buffer>();
 
-  constructor(context: EditContext, before: Buffer | undefined, length: number) {
+  constructor(context: StringPlace, before: Buffer | undefined, length: number) {
     this.#context = context;
     this.#before = new StoredString(context, before);
     this.#length = length;
