@@ -25,7 +25,7 @@ export const SEARCH_MUTATIONS: readonly Mutation[] = [
   mistake(
     'divided-section-is-counted-again',
     'redisSearch',
-    'doors/redis/execution/search-run.ts',
+    'doors/redis/search/cluster/search-run.ts',
     'this.start(section, { ...progress, matches: 0 })',
     'this.start(section)',
   ),

@@ -12,9 +12,7 @@ import { COLUMNS_MAX } from '../../src/doors/cql/schema/ddl-tables.ts';
 import { JSON_IN_JSON_MAX } from '../../src/doors/cql/types/text.ts';
 import { DEFAULT_LIMITS } from '../../src/doors/postgres/limits.ts';
 import { COPY_BYTES_MAX } from '../../src/doors/redis/collections/copy.ts';
-import { CURSORS_MAX, PAGE_BYTES_MAX } from '../../src/doors/redis/execution/aggregate-cursors.ts';
 import { ELEMENT_BYTES_MAX, KEY_NAME_BYTES_MAX } from '../../src/doors/redis/execution/context.ts';
-import { ARGUMENT_BYTES_MAX, HELD_BYTES_MAX } from '../../src/doors/redis/execution/search-run.ts';
 import { QUEUED_BYTES_MAX, QUEUED_HEAP_BYTES } from '../../src/doors/redis/execution/transaction-state.ts';
 import * as json from '../../src/doors/redis/json/limits.ts';
 import {
@@ -38,6 +36,9 @@ import { AGGREGATION_BYTES_MAX, ROW_WORK, ROW_WORK_MAX } from '../../src/doors/r
 import { EXPRESSION_DEPTH_MAX } from '../../src/doors/redis/search/aggregate/expression.ts';
 import { LOADED_MAX } from '../../src/doors/redis/search/aggregate/loading.ts';
 import { UNBROKEN_WORK_MAX } from '../../src/doors/redis/search/aggregate/pipeline.ts';
+import { CURSORS_MAX, PAGE_BYTES_MAX } from '../../src/doors/redis/search/cluster/aggregate-cursors.ts';
+import { ALIASES_MAX, INDEXES_MAX } from '../../src/doors/redis/search/cluster/search-indexes.ts';
+import { ARGUMENT_BYTES_MAX, HELD_BYTES_MAX } from '../../src/doors/redis/search/cluster/search-run.ts';
 import { INDEXED_BYTES_MAX } from '../../src/doors/redis/search/extraction.ts';
 import { TERMS_MAX } from '../../src/doors/redis/search/index-part.ts';
 import { WORK_MAX } from '../../src/doors/redis/search/matching.ts';
@@ -51,7 +52,6 @@ import { PARAMETER_BYTES_MAX } from '../../src/doors/redis/search/query-text.ts'
 import { RESULT_BYTES_MAX } from '../../src/doors/redis/search/ranking.ts';
 import { DEFINITION_BYTES_MAX, DIMENSIONS_MAX, FIELDS_MAX } from '../../src/doors/redis/search/schema.ts';
 import { RESULTS_MAX } from '../../src/doors/redis/search/search-request.ts';
-import { ALIASES_MAX, INDEXES_MAX } from '../../src/doors/redis/server/search-indexes.ts';
 import { GROUPS_MAX } from '../../src/pg/databases/directory.ts';
 import { READERS_MAX } from '../../src/pg/group/group-record.ts';
 import { ENTRY_BYTES_MAX } from '../../src/tablet/tablet-transaction.ts';

@@ -4,7 +4,7 @@ import type { SectionContent } from '../cluster/backup/restore-steps.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { DATABASES_SECTION, physicalDatabasesIn } from '../doors/redis/execution/database-map.ts';
 import { type DatabaseMove, keyNameItems } from '../doors/redis/restore/key-items.ts';
-import { aliasesIn, definitionsIn, INDEXES_SECTION } from '../doors/redis/server/search-indexes.ts';
+import { aliasesIn, definitionsIn, INDEXES_SECTION } from '../doors/redis/search/cluster/search-indexes.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import type { Report } from './progress.ts';
 import type { KeySelection, Source } from './selection.ts';

@@ -7,10 +7,10 @@ import { SLOT_COUNT, type TabletView } from '../../cluster/view.ts';
 import { Background, type NamedSweep } from '../common/background.ts';
 import { RecountSweep } from './eviction/recount-sweep.ts';
 import { ExpirySweep } from './execution/expiry.ts';
-import { INDEX_JOB, IndexSweeps } from './execution/index-sweeps.ts';
 import { databaseSlotsIn } from './keys/databases.ts';
 import { FIELD_MOMENTS, KEY_MOMENTS } from './keys/key-layout.ts';
 import { ReclaimSweep } from './keys/reclaim.ts';
+import { INDEX_JOB, IndexSweeps } from './search/cluster/index-sweeps.ts';
 import type { DoorServices } from './server/connection-view.ts';
 
 export class RedisBackground extends Background {

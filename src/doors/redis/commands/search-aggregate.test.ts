@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { CURSORS_MAX } from '../execution/aggregate-cursors.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
 import { heldByAggregations } from '../search/aggregate/budget.ts';
 import { Loading } from '../search/aggregate/loading.ts';
+import { CURSORS_MAX } from '../search/cluster/aggregate-cursors.ts';
 import { blobOf } from '../search/model.test-support.ts';
 
 const WAIT = { timeout: 20_000 };

@@ -1,7 +1,6 @@
 /** The commands that run a pipeline over the matches of a search (search/aggregate/). */
-import { AggregateRun } from '../execution/aggregate-run.ts';
+
 import type { CommandContext } from '../execution/context.ts';
-import { ARGUMENT_BYTES_MAX, allMatches } from '../execution/search-run.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import type { Request } from '../protocol/request.ts';
@@ -9,6 +8,8 @@ import { AggregateRequest, type CursorOptions, parseCursorOptions } from '../sea
 import { aggregateAtOnce } from '../search/aggregate/pipeline.ts';
 import { type Plan, planAggregation, planTagValues } from '../search/aggregate/plan.ts';
 import { Arguments, quoted, unsupported } from '../search/arguments.ts';
+import { AggregateRun } from '../search/cluster/aggregate-run.ts';
+import { ARGUMENT_BYTES_MAX, allMatches } from '../search/cluster/search-run.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 import { changesAll } from './scripting.ts';

@@ -6,6 +6,7 @@ import { writeTree } from '../protocol/reply-tree.ts';
 import { Allowance } from '../search/allowance.ts';
 import { buildParts } from '../search/building.ts';
 import { Candidates } from '../search/candidates.ts';
+import type { SearchIndexes } from '../search/cluster/search-indexes.ts';
 import type { PiecePlace } from '../search/document-reader.ts';
 import { type Piece, type Progress, searchPiece } from '../search/piece.ts';
 import { decodeOrder, decodeTallyOrder, writePiece, writeTally } from '../search/piece-codec.ts';
@@ -16,7 +17,6 @@ import type { Corpus } from '../search/scoring.ts';
 import type { SearchRequest } from '../search/search-request.ts';
 import { corpusOf, type Tally, tallyPiece } from '../search/statistics.ts';
 import { completePart, partOfIndex } from '../search/tablet-parts.ts';
-import type { SearchIndexes } from '../server/search-indexes.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 
 const step = { group: 'search', since: '8.0.0', internal: true, lastSlotArgument: 2, arity: 4 } as const;
@@ -67,7 +67,7 @@ export function searchInDatabase(context: CommandContext, request: SearchRequest
   return { matches, hits: ranking.page() };
 }
 
-/** As `allMatches` (execution/search-run.ts). */
+/** As `allMatches` (search/cluster/search-run.ts). */
 export function* allMatchesInDatabase(context: CommandContext, request: SearchRequest): Generator<readonly Hit[]> {
   if (request.hasScores) request.checkBoosts();
   if (request.query.nearest !== undefined) yield searchInDatabase(context, request.unlimited()).hits;

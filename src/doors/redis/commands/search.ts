@@ -2,7 +2,6 @@
 
 import type { CommandContext } from '../execution/context.ts';
 import { rangesByTablet, runOnRanges } from '../execution/fan-out.ts';
-import { purge, rangeOfDatabase, search } from '../execution/search-run.ts';
 import { databaseOf } from '../keys/databases.ts';
 import { afterEffect, ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
@@ -10,6 +9,7 @@ import { Constant, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { integerRows } from '../protocol/resp-reader.ts';
 import { unsupported } from '../search/arguments.ts';
+import { purge, rangeOfDatabase, search } from '../search/cluster/search-run.ts';
 import { type IndexState, writeInfo, writeNames, writeResults } from '../search/replies.ts';
 import { Schema } from '../search/schema.ts';
 import { SearchRequest } from '../search/search-request.ts';

@@ -13,7 +13,7 @@ import { ErrorText, invalidExpireText, keyTooLongText, replyError } from '../pro
 import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { parseSmallInteger, Request } from '../protocol/request.ts';
 import { slotOf } from '../protocol/slot.ts';
-import type { SearchIndexes } from '../server/search-indexes.ts';
+import type { SearchIndexes } from '../search/cluster/search-indexes.ts';
 
 /** Limits that commands obey; changed by CONFIG SET. */
 export interface CommandLimits extends CollectionLimits {

@@ -6,7 +6,7 @@ import { LongWork } from '../../../tablet/long-work.ts';
 import { QuantizedVectors } from '../../common/vectors/quantization.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
-import { SearchIndexes } from '../server/search-indexes.ts';
+import { SearchIndexes } from './cluster/search-indexes.ts';
 import { FuzzyWord } from './fuzzy.ts';
 import { gatheringMemory } from './gathering.ts';
 import { IndexPart } from './index-part.ts';

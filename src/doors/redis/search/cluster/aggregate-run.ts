@@ -1,14 +1,14 @@
 /** Drives the pipeline of an aggregation on the node of its client: it waits for matches, and gives other clients their turns. */
-import type { Clock } from '../../../base/clock.ts';
-import type { Prng } from '../../../base/prng.ts';
-import type { Router } from '../../../cluster/view.ts';
-import { replyError } from '../protocol/errors.ts';
-import { Budget } from '../search/aggregate/budget.ts';
-import { OpenSearches, type Page, type PageOptions, Pipeline } from '../search/aggregate/pipeline.ts';
-import type { Plan } from '../search/aggregate/plan.ts';
-import type { Hit } from '../search/ranking.ts';
-import type { Schema } from '../search/schema.ts';
-import type { SearchRequest } from '../search/search-request.ts';
+import type { Clock } from '../../../../base/clock.ts';
+import type { Prng } from '../../../../base/prng.ts';
+import type { Router } from '../../../../cluster/view.ts';
+import { replyError } from '../../protocol/errors.ts';
+import { Budget } from '../aggregate/budget.ts';
+import { OpenSearches, type Page, type PageOptions, Pipeline } from '../aggregate/pipeline.ts';
+import type { Plan } from '../aggregate/plan.ts';
+import type { Hit } from '../ranking.ts';
+import type { Schema } from '../schema.ts';
+import type { SearchRequest } from '../search-request.ts';
 
 type Matches = AsyncGenerator<readonly Hit[]>;
 

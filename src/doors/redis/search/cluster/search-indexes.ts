@@ -3,15 +3,15 @@
  * should have (search/index-part.ts). The same section has a record for each alias, so that one change removes
  * an index with its aliases. An alias always names an index that exists. If an index has the name of an alias, the name means the index.
  */
-import { type Catalog, type CatalogRecords, CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
-import { type SlotSpan, sectionsOf, type TabletView } from '../../../cluster/view.ts';
-import type { Topology } from '../execution/topology.ts';
-import { databaseSlotsIn, isDatabaseSlot, type SlotRange, slotOfDatabase } from '../keys/databases.ts';
-import { replyError } from '../protocol/errors.ts';
-import { quoted } from '../search/arguments.ts';
-import type { PartHead } from '../search/index-part.ts';
-import type { IndexDefinition, Schema } from '../search/schema.ts';
-import { schemaOf } from '../search/tablet-parts.ts';
+import { type Catalog, type CatalogRecords, CatalogRefusal } from '../../../../cluster/catalog/catalog.ts';
+import { type SlotSpan, sectionsOf, type TabletView } from '../../../../cluster/view.ts';
+import type { Topology } from '../../execution/topology.ts';
+import { databaseSlotsIn, isDatabaseSlot, type SlotRange, slotOfDatabase } from '../../keys/databases.ts';
+import { replyError } from '../../protocol/errors.ts';
+import { quoted } from '../arguments.ts';
+import type { PartHead } from '../index-part.ts';
+import type { IndexDefinition, Schema } from '../schema.ts';
+import { schemaOf } from '../tablet-parts.ts';
 
 export const INDEXES_SECTION = 'redis-indexes';
 export const INDEXES_MAX = 1_000;

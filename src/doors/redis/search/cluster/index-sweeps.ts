@@ -2,15 +2,15 @@
  * Builds and removes the parts of search indexes in the background. Before a section is divided, both halves get parts of their own,
  * so searches are as fast after the split as before it.
  */
-import type { Division, TabletId, TabletView } from '../../../cluster/view.ts';
-import type { Transaction } from '../../../tablet/operation.ts';
-import type { NamedSweep, Sweep } from '../../common/background.ts';
-import type { Budget } from '../../common/budget.ts';
-import { Keyspace } from '../keys/keyspace.ts';
-import { buildParts, dropParts, unwantedParts } from '../search/building.ts';
-import type { IndexPart, PartHead } from '../search/index-part.ts';
-import { removeRetiredParts } from '../search/tablet-parts.ts';
-import type { SearchIndexes } from '../server/search-indexes.ts';
+import type { Division, TabletId, TabletView } from '../../../../cluster/view.ts';
+import type { Transaction } from '../../../../tablet/operation.ts';
+import type { NamedSweep, Sweep } from '../../../common/background.ts';
+import type { Budget } from '../../../common/budget.ts';
+import { Keyspace } from '../../keys/keyspace.ts';
+import { buildParts, dropParts, unwantedParts } from '../building.ts';
+import type { IndexPart, PartHead } from '../index-part.ts';
+import { removeRetiredParts } from '../tablet-parts.ts';
+import type { SearchIndexes } from './search-indexes.ts';
 
 export const INDEX_JOB = 'redis_indexes';
 

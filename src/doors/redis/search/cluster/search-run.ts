@@ -2,20 +2,20 @@
  * A search on its way over the sections of a database, on the node of its client. Each section is asked for one piece after the
  * other, and all sections side by side. Scores take a round before that, which counts the words of the query.
  */
-import { threshold } from '../../../base/thresholds.ts';
-import { SLOT_COUNT } from '../../../cluster/view.ts';
-import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
-import { ErrorText, replyError } from '../protocol/errors.ts';
-import { errorText } from '../protocol/resp-reader.ts';
-import type { Order, Progress } from '../search/piece.ts';
-import { decodePiece, decodeTally, encodeOrder, encodeTallyOrder } from '../search/piece-codec.ts';
-import { type Hit, Ranking, RESULT_BYTES_MAX } from '../search/ranking.ts';
-import type { Results } from '../search/replies.ts';
-import type { Corpus } from '../search/scoring.ts';
-import type { SearchRequest } from '../search/search-request.ts';
-import { corpusOf, type Tally } from '../search/statistics.ts';
-import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
-import { askLeader } from './fan-out.ts';
+import { threshold } from '../../../../base/thresholds.ts';
+import { SLOT_COUNT } from '../../../../cluster/view.ts';
+import { askLeader } from '../../execution/fan-out.ts';
+import { type SlotRange, slotOfDatabase } from '../../keys/databases.ts';
+import { ErrorText, replyError } from '../../protocol/errors.ts';
+import { errorText } from '../../protocol/resp-reader.ts';
+import type { ClientConnection, DoorServices } from '../../server/connection-view.ts';
+import type { Order, Progress } from '../piece.ts';
+import { decodePiece, decodeTally, encodeOrder, encodeTallyOrder } from '../piece-codec.ts';
+import { type Hit, Ranking, RESULT_BYTES_MAX } from '../ranking.ts';
+import type { Results } from '../replies.ts';
+import type { Corpus } from '../scoring.ts';
+import type { SearchRequest } from '../search-request.ts';
+import { corpusOf, type Tally } from '../statistics.ts';
 
 /** From this offset on, the values of the results that are skipped would cost more than a second round. */
 const SKIPPED_MAX = 100;

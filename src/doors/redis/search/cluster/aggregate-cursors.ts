@@ -2,16 +2,16 @@
  * The cursors of FT.AGGREGATE. A cursor lives in the memory of the node that made it, and belongs to a user and not to a connection.
  * Its id names that node, so any other node can pass FT.CURSOR on: cluster clients and load balancers do not return to the same one.
  */
-import type { Clock, Timer } from '../../../base/clock.ts';
-import { count, flag, oneOf, recordOf, type TypeOf, text } from '../../../base/shape.ts';
-import type { Procedure, Rpc } from '../../../cluster/transport/rpc.ts';
-import type { NodeId, Router } from '../../../cluster/view.ts';
-import { clientErrorText, oneLine, replyError } from '../protocol/errors.ts';
-import { Constant } from '../protocol/reply-writer.ts';
-import { type CursorOptions, IDLE_MS_MAX } from '../search/aggregate/aggregate-request.ts';
-import { withCursor } from '../search/aggregate/replies.ts';
-import type { SearchIndexes } from '../server/search-indexes.ts';
+import type { Clock, Timer } from '../../../../base/clock.ts';
+import { count, flag, oneOf, recordOf, type TypeOf, text } from '../../../../base/shape.ts';
+import type { Procedure, Rpc } from '../../../../cluster/transport/rpc.ts';
+import type { NodeId, Router } from '../../../../cluster/view.ts';
+import { clientErrorText, oneLine, replyError } from '../../protocol/errors.ts';
+import { Constant } from '../../protocol/reply-writer.ts';
+import { type CursorOptions, IDLE_MS_MAX } from '../aggregate/aggregate-request.ts';
+import { withCursor } from '../aggregate/replies.ts';
 import type { AggregateRun } from './aggregate-run.ts';
+import type { SearchIndexes } from './search-indexes.ts';
 
 export const CURSORS_MAX = 1_024;
 export const PAGE_BYTES_MAX = 4 * 1_048_576;
