@@ -47,6 +47,7 @@ const rooms = {
       ['commands'],
       [
         'execution',
+        'forwarding',
         'server',
         'table',
         'acl',

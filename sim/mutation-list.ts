@@ -613,7 +613,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'redis',
     edits: [
       {
-        file: 'src/doors/redis/execution/forward.ts',
+        file: 'src/doors/redis/forwarding/forward.ts',
         find: 'if (numbered === undefined) this.#end(step, Ending.unknown);\n    else this.#lost.add(step, numbered, index);',
         replace: 'this.#end(step, Ending.unavailable);',
       },

@@ -7,7 +7,7 @@ function mistake(name: string, file: string, find: string, replace: string): Mut
 
 export const ORDER_MUTATIONS: readonly Mutation[] = [
   mistake('run-is-sent-backwards', 'order/lane.ts', 'this.#run.push(step);', 'this.#run.unshift(step);'),
-  mistake('lost-run-is-repeated', 'execution/forward.ts', 'if (sent || reply !== null)', 'if (reply !== null)'),
+  mistake('lost-run-is-repeated', 'forwarding/forward.ts', 'if (sent || reply !== null)', 'if (reply !== null)'),
   mistake(
     'claim-holds-up-nobody',
     'order/claims.ts',
@@ -21,7 +21,7 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
   mistake('write-leaves-no-mark', 'order/write-marks.ts', 'this.#written[slot] = ++this.#count;', ''),
   mistake(
     'forwarded-read-ignores-its-mark',
-    'execution/marked-reads.ts',
+    'forwarding/marked-reads.ts',
     ' || executor.changesSince(mark, keySlot)',
     '',
   ),
@@ -48,7 +48,7 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
   mistake('publishing-script-is-quiet', 'order/quiet-scripts.ts', '(?!s?publish)', ''),
   mistake('parts-pass-the-lane', 'execution/fan-out.ts', 'if (isInLane) for', 'if (false) for'),
   mistake('window-passes-a-cold-read', 'order/window.ts', 'steps[this.#ownStarted - 1]?.isParked', 'false'),
-  mistake('run-passes-a-cold-read', 'execution/served-run.ts', '!operations[this.#started - 1]?.isParked', 'true'),
+  mistake('run-passes-a-cold-read', 'forwarding/served-run.ts', '!operations[this.#started - 1]?.isParked', 'true'),
   {
     ...mistake(
       'cold-read-ends-its-claim',

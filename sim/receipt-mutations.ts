@@ -1,7 +1,7 @@
 /** Mistakes in what a leader says about a forwarded write whose reply was lost. */
 import type { Mutation } from './mutation.ts';
 
-const DOOR = 'src/doors/redis/execution';
+const DOOR = 'src/doors/redis/forwarding';
 const MEMORY = 'src/tablet/receipts/receipt-memory.ts';
 const TABLET_TESTS = 'src/tablet/receipts/receipts.test.ts';
 const DOOR_TESTS = `${DOOR}/lost-replies.test.ts`;

@@ -5,7 +5,7 @@ import type { RigRouter } from '../../../cluster/routing/router-rig.test-support
 import { Ending } from '../../common/leader-operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { CommandOperation } from '../execution/operation.ts';
-import { encodeReplies } from '../execution/run-codec.ts';
+import { encodeReplies } from '../forwarding/run-codec.ts';
 import { Keyspace } from '../keys/keyspace.ts';
 import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { slotOfString } from '../protocol/slot.ts';

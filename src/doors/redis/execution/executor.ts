@@ -3,6 +3,8 @@
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { LeaderAccess } from '../../common/leader-operation.ts';
 import type { PhaseWatch } from '../../common/phase-watch.ts';
+import { Forwarder } from '../forwarding/forward.ts';
+import { PeerClocks } from '../forwarding/peer-clocks.ts';
 import { isDatabaseSlot } from '../keys/databases.ts';
 import { Claims } from '../order/claims.ts';
 import type { OrderContext } from '../order/command-order.ts';
@@ -13,8 +15,6 @@ import { slotOf } from '../protocol/slot.ts';
 import type { Message } from '../pubsub/kinds.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
 import { type Evaluation, Evaluator, type EvaluatorParts } from './evaluator.ts';
-import { Forwarder } from './forward.ts';
-import { PeerClocks } from './peer-clocks.ts';
 import { Redirects } from './redirects.ts';
 
 interface ExecutorParts extends EvaluatorParts {

@@ -3,8 +3,8 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { Service } from '../../../cluster/view.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { findNoReceipts } from '../execution/lost-replies.test-support.ts';
-import { ServedRun } from '../execution/served-run.ts';
+import { findNoReceipts } from '../forwarding/lost-replies.test-support.ts';
+import { ServedRun } from '../forwarding/served-run.ts';
 import { metaKey } from '../keys/key-layout.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';

@@ -5,7 +5,7 @@ import type { RigRouter } from '../../../cluster/routing/router-rig.test-support
 import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { findNoReceipts } from '../execution/lost-replies.test-support.ts';
+import { findNoReceipts } from '../forwarding/lost-replies.test-support.ts';
 import { slotOf, slotOfString } from '../protocol/slot.ts';
 import { PreparedInbox } from '../pubsub/prepared.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';

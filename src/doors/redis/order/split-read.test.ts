@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { Service } from '../../../cluster/view.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { RunAsk } from '../execution/run-codec.ts';
+import { RunAsk } from '../forwarding/run-codec.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 

@@ -14,6 +14,7 @@ import {
   tryAgain,
 } from '../../common/leader-operation.ts';
 import type { PhaseWatch } from '../../common/phase-watch.ts';
+import type { Topology } from '../execution/topology.ts';
 import type { RunPlace, RunSender, Step } from '../order/step.ts';
 import type { WriteMarks } from '../order/write-marks.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
@@ -22,7 +23,6 @@ import { machineWall_ms } from './absence.ts';
 import type { InquiryContext } from './inquiry.ts';
 import { LostReplies, type NumberedRun } from './lost-replies.ts';
 import { encodeAbandon, encodeMore, encodeRun, RepliesReader, type RunCommand } from './run-codec.ts';
-import type { Topology } from './topology.ts';
 
 /** Every step that goes to a tablet is one. */
 type Forwarded = Step & RunCommand & LeaderOperation & PendingReply;

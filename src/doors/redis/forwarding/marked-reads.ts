@@ -1,10 +1,10 @@
 /** Answers the reads at the front of a run without claims (order/write-marks.ts) in the moment in which it arrives. */
 import type { NodeId } from '../../../cluster/view.ts';
 import { Ending } from '../../common/leader-operation.ts';
+import type { Executor } from '../execution/executor.ts';
+import { ImmediateRead } from '../execution/immediate-read.ts';
 import type { ArrivedLane } from '../order/arrivals.ts';
 import type { CommandTable } from '../table/command-table.ts';
-import type { Executor } from './executor.ts';
-import { ImmediateRead } from './immediate-read.ts';
 import type { DecodedRun, RunReply } from './run-codec.ts';
 
 /** With more, the run may need pieces (served-run.ts). */

@@ -1,12 +1,12 @@
 /** Forwarded commands whose replies were lost, on the node of their client, until a leader has said what became of them. */
 import { Ending } from '../../common/leader-operation.ts';
+import type { Topology } from '../execution/topology.ts';
 import type { Step } from '../order/step.ts';
 import type { ReplyHolder } from '../protocol/reply-writer.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
 import { type Departure, isProvenAbsent, machineWall_ms } from './absence.ts';
 import { type Answer, decodeAnswer, Inquiry, type InquiryContext } from './inquiry.ts';
 import { recordedReplies } from './run-receipts.ts';
-import type { Topology } from './topology.ts';
 
 type LostStep = Pick<Step, 'slot' | 'term'> & ReplyHolder;
 

@@ -3,10 +3,10 @@
 import type { Timer } from '../../../base/clock.ts';
 import { type NodeId, Service } from '../../../cluster/view.ts';
 import { Ending, encodeAnswer } from '../../common/leader-operation.ts';
+import type { Executor } from '../execution/executor.ts';
 import { Arrivals } from '../order/arrivals.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import type { CommandTable } from '../table/command-table.ts';
-import type { Executor } from './executor.ts';
 import { decodeQuestion, Inquiry } from './inquiry.ts';
 import { MarkedReads } from './marked-reads.ts';
 import {

@@ -3,12 +3,12 @@
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
+import type { Executor } from '../execution/executor.ts';
+import { CommandOperation, type OperationRun, WhenElsewhere } from '../execution/operation.ts';
 import type { ArrivedLane, ArrivedRun } from '../order/arrivals.ts';
 import { UNMARKED } from '../order/step.ts';
 import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
 import type { CommandTable } from '../table/command-table.ts';
-import type { Executor } from './executor.ts';
-import { CommandOperation, type OperationRun, WhenElsewhere } from './operation.ts';
 import type { DecodedRun, RunName, RunReply } from './run-codec.ts';
 import { RunReceipts } from './run-receipts.ts';
 
