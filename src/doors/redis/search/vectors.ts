@@ -10,13 +10,6 @@ interface ElementType {
 
 const scratch = new DataView(new ArrayBuffer(4));
 
-function float16(bits: number): number {
-  const sign = bits & 0x8000 ? -1 : 1;
-  const [exponent, fraction] = [(bits >>> 10) & 0x1f, bits & 0x3ff];
-  if (exponent === 0x1f) return fraction === 0 ? sign * Number.POSITIVE_INFINITY : Number.NaN;
-  return exponent === 0 ? sign * fraction * 2 ** -24 : sign * (1024 + fraction) * 2 ** (exponent - 25);
-}
-
 function bfloat16(bits: number): number {
   scratch.setUint32(0, bits * 0x1_0000);
   return scratch.getFloat32(0);
@@ -25,7 +18,7 @@ function bfloat16(bits: number): number {
 export const ELEMENT_TYPES = {
   FLOAT32: { bytes: 4, read: (view, at) => view.getFloat32(at, true) },
   FLOAT64: { bytes: 8, read: (view, at) => view.getFloat64(at, true) },
-  FLOAT16: { bytes: 2, read: (view, at) => float16(view.getUint16(at, true)) },
+  FLOAT16: { bytes: 2, read: (view, at) => view.getFloat16(at, true) },
   BFLOAT16: { bytes: 2, read: (view, at) => bfloat16(view.getUint16(at, true)) },
   INT8: { bytes: 1, read: (view, at) => view.getInt8(at) },
   UINT8: { bytes: 1, read: (view, at) => view.getUint8(at) },
