@@ -1,5 +1,4 @@
 import { execFileSync } from 'node:child_process';
-import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, it } from 'vitest';
 import { spaceOf, volumeSpace } from './volume-space.ts';
@@ -8,15 +7,11 @@ import { spaceOf, volumeSpace } from './volume-space.ts';
 const VIRTIOFS = { type: 0x6573_5546, bsize: 1024 * 1024, blocks: 1_000, bfree: 100, bavail: 100 };
 const onLinux = it.runIf(process.platform === 'linux');
 
-it('counts blocks in frsize', async () => {
-  expect(await spaceOf(tmpdir(), { ...VIRTIOFS, frsize: 4_096 })).toMatchObject({
+it('counts blocks in frsize', () => {
+  expect(spaceOf({ ...VIRTIOFS, frsize: 4_096 })).toMatchObject({
     free_bytes: 409_600,
     size_bytes: 4_096_000,
   });
-});
-
-onLinux('asks stat for the size of a block where Node.js does not report it', async () => {
-  expect((await spaceOf('/dev', VIRTIOFS))?.free_bytes).toBe(100 * statfsSync('/dev').bsize);
 });
 
 onLinux('agrees with df', async () => {
