@@ -27,7 +27,7 @@ describe('lines for people', () => {
   test('have colours on demand only', () => {
     const line = JSON.stringify({ time: 0, level: 'error', msg: 'x' });
     expect(humanLine(line, false)).toBe('00:00:00.000 error x\n');
-    expect(humanLine(line, true)).toBe('\x1b[90m00:00:00.000\x1b[0m \x1b[31merror\x1b[0m x\n');
+    expect(humanLine(line, true)).toBe('\x1b[90m00:00:00.000\x1b[39m \x1b[31merror\x1b[39m x\n');
   });
 });
 

@@ -3,6 +3,7 @@
  * stdout belongs to the command's own output.
  */
 
+import { styleText } from 'node:util';
 import { type Logger as Pino, pino } from 'pino';
 import type { LogFields, Logger } from '../base/log.ts';
 import type { LogLevel } from '../base/options.ts';
@@ -104,19 +105,21 @@ function errorFields(error: unknown): unknown {
   };
 }
 
-const COLOURS: Readonly<Record<string, string>> = { debug: '90', info: '36', warn: '33', error: '31' };
+type Style = Parameters<typeof styleText>[0];
+const COLOURS: Readonly<Record<string, Style>> = { debug: 'gray', info: 'cyan', warn: 'yellow', error: 'red' };
 
 /** `12:00:00.123 warn  node-2  lost a peer  peer=node-1 error="read ECONNRESET"` */
 export function humanLine(line: string, colour: boolean): string {
   const { time, level, name, msg, pid: _pid, ...fields } = JSON.parse(line) as Record<string, unknown>;
   const clock = new Date(Number(time)).toISOString().slice(11, 23);
   const rank = String(level);
-  const paint = (code: string, text: string): string => (colour ? `\x1b[${code}m${text}\x1b[0m` : text);
-  const parts = [paint('90', clock), paint(COLOURS[rank] ?? '0', rank.padEnd(5))];
+  const paint = (style: Style, text: string): string =>
+    colour ? styleText(style, text, { validateStream: false }) : text;
+  const parts = [paint('gray', clock), paint(COLOURS[rank] ?? 'reset', rank.padEnd(5))];
   if (name !== undefined) parts.push(printable(String(name)));
   parts.push(printable(String(msg)));
   const details = Object.entries(fields).map(([key, value]) => `${key}=${humanValue(value)}`);
-  if (details.length > 0) parts.push(paint('90', printable(details.join(' '))));
+  if (details.length > 0) parts.push(paint('gray', printable(details.join(' '))));
   const stack = rank === 'debug' || rank === 'error' ? stackOf(fields) : '';
   return `${parts.join(' ')}\n${stack}`;
 }
