@@ -1,5 +1,6 @@
 /** `folkmoot demo`: a throw-away cluster under load, whose nodes are killed and stopped; then everything is read back. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { AdminClient } from '../admin/admin-client.ts';
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import { count } from '../base/count.ts';
@@ -354,8 +355,4 @@ async function timed(work: () => Promise<void>): Promise<number> {
   const begin_ms = performance.now();
   await work();
   return performance.now() - begin_ms;
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

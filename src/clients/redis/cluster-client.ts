@@ -2,6 +2,7 @@
  * A Redis Cluster client as small as it can be: HELLO, CLUSTER SLOTS, MOVED, and another node when one is gone. It tries a
  * command again only when the command certainly had no effect.
  */
+import { setTimeout as pause } from 'node:timers/promises';
 import { SLOT_COUNT } from '../../cluster/view.ts';
 import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { ConnectionLost } from '../connection-lost.ts';
@@ -129,8 +130,4 @@ function slotMap(ranges: readonly RespValue[]): string[] {
     slots.fill(`${leader[0]}:${String(leader[1])}`, Number(first), Number(last) + 1);
   }
   return slots;
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

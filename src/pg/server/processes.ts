@@ -4,9 +4,11 @@
  * directory, which is the data folder. Where that is hidden (on macOS, and from a root without CAP_SYS_PTRACE, as in Docker)
  * they are told by their title, which begins with the cluster's name, and the postmaster by its command line.
  */
+
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { errnoOf } from '../../base/errors.ts';
 
 /** Which server: its data folder without symbolic links in it, and its `cluster_name`. */
@@ -62,10 +64,6 @@ async function leftOf(mark: ServerMark, pids: readonly number[]): Promise<readon
   if (HAS_PROC) return pids.filter((pid) => isOf(mark, String(pid)));
   const all = await processesOf(mark);
   return pids.filter((pid) => all.includes(pid));
-}
-
-function pause(duration_ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, duration_ms));
 }
 
 function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {

@@ -6,6 +6,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { FolkmootError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import type { NodePorts } from '../../cluster/view.ts';
@@ -482,8 +483,4 @@ function rowsOf(load: Load): ReportRow[] {
     const [workload = '', door = ''] = name.split(' ');
     return { workload, what: workloadNamed(`${workload}:`).what, door: door as Door, tally };
   });
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -1,4 +1,5 @@
 /** Idempotent writes as a driver sends them whose retries and speculative execution are on: each has a stamp, which its repetitions keep. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { CqlRequest } from '../../../clients/cql/cql-connection.ts';
 import type { CqlSession } from '../cql-session.ts';
 import { NotDone, OutcomeOpen, WrongReply } from '../outcome.ts';
@@ -68,8 +69,4 @@ export class RetryingDriver {
     await Promise.all(this.#attempts);
     if (this.#wrong !== undefined) throw this.#wrong;
   }
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
