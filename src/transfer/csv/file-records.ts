@@ -1,14 +1,9 @@
 /** The records of a file, in the encoding and with the delimiter that the file or the URL tells. */
+import { markedEncoding } from '../../base/decode-text.ts';
 import { errnoOf } from '../../base/errors.ts';
 import { chunksOf, type InputFile } from '../input-file.ts';
 import { adding, DELIMITERS, type ImportOptions } from './import-options.ts';
 import { type Field, RecordReader } from './records.ts';
-
-const ENCODING_BY_MARK = [
-  ['efbbbf', 'utf-8'],
-  ['fffe', 'utf-16le'],
-  ['feff', 'utf-16be'],
-] as const;
 
 export interface FileRecord {
   readonly line: number;
@@ -67,9 +62,9 @@ async function* piecesOf(
   try {
     for await (chunk of chunksOf(handle)) {
       if (decoder === undefined) {
-        const head = chunk.toString('hex', 0, 4);
-        if (head === 'd0cf11e0') throw new Misread(1, undefined, 'this is a workbook; save it as CSV');
-        marked = ENCODING_BY_MARK.find(([mark]) => head.startsWith(mark))?.[1];
+        if (chunk.toString('hex', 0, 4) === 'd0cf11e0')
+          throw new Misread(1, undefined, 'this is a workbook; save it as CSV');
+        marked = markedEncoding(chunk);
         if (marked === undefined && !encoding.startsWith('utf-16')) refuseUnmarkedUtf16(chunk);
         decoder = new TextDecoder(marked ?? encoding, { fatal: true });
       }
