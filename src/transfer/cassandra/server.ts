@@ -1,7 +1,7 @@
 /** One end of an import: a server by its URL. What fails for a passing reason is done again on a new connection. */
 
+import pRetry from 'p-retry';
 import { FolkmootError } from '../../base/errors.ts';
-import { retry } from '../../base/retry.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import { takeIdentity } from '../../clients/identity.ts';
 import { ErrorCode } from '../../doors/cql/errors.ts';
@@ -10,7 +10,8 @@ import type { Cell } from '../../doors/cql/types/composite.ts';
 import { RawConnection, type RawPage, Refusal } from './raw-connection.ts';
 
 const TIMEOUT_MS = 60_000;
-const PAUSES_MS = [0, 100, 500, 2_000, 5_000, 10_000, 15_000];
+/** About half a minute in all. */
+const BACKOFF = { retries: 7, minTimeout: 25, factor: 4, maxTimeout: 12_000 };
 /** Unavailable, overloaded, time-outs and failures of replicas. */
 const PASSING_CODES = { first: 0x1000, last: 0x1fff };
 const FORM = 'cassandra://[USER[:PASSWORD]@]HOST[:PORT][/KEYSPACE[/TABLE]], or cassandras:// for TLS';
@@ -60,9 +61,12 @@ export class CqlServer {
       used = this.#connection;
       return work(used);
     };
-    const result = await retry(PAUSES_MS, attempt, (error, isLast) => {
-      this.#throwUnlessPassing(error, isLast);
-      used?.close();
+    const result = await pRetry(attempt, {
+      ...BACKOFF,
+      onFailedAttempt: ({ error, retriesLeft }) => {
+        this.#throwUnlessPassing(error, retriesLeft === 0);
+        used?.close();
+      },
     });
     this.#hasAnswered = true;
     return result;

@@ -68,7 +68,7 @@ export class ChangeFeed {
 
   constructor(address: RedisAddress, listener: ChangeListener) {
     // A repeat on a new connection would hide that the tracking has ended.
-    this.#server = new RedisServer(address, { pauses_ms: [], onPush: (push) => this.#hear(push) });
+    this.#server = new RedisServer(address, { retries: 0, onPush: (push) => this.#hear(push) });
     this.#listener = listener;
   }
 

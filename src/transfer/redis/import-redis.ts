@@ -16,7 +16,7 @@ export interface RedisImport {
 }
 
 /** Few, because the follower goes on by itself, and may find that another node has taken over. */
-const FOLLOWING = { pauses_ms: [100, 500] };
+const FOLLOWING = { retries: 2 };
 
 /** Resolves with true when every key of the source has been found in the target. */
 export async function importRedis(job: RedisImport): Promise<boolean> {

@@ -1,13 +1,14 @@
 /** One end of an import, used for one batch at a time. All texts are bytes, one char each. */
 
+import pRetry from 'p-retry';
 import { FolkmootError } from '../../base/errors.ts';
-import { retry } from '../../base/retry.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import { type Identity, takeIdentity } from '../../clients/identity.ts';
 import { RespConnection, RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
 
 const TIMEOUT_MS = 60_000;
-const PAUSES_MS = [100, 500, 2_000, 5_000, 10_000, 15_000];
+/** About half a minute in all. */
+const BACKOFF = { retries: 6, minTimeout: 100, factor: 4, maxTimeout: 12_000 };
 const PASSING = ['TRYAGAIN', 'TIMEOUT', 'CLUSTERDOWN', 'LOADING', 'BUSY'];
 const DENIED = ['NOAUTH', 'WRONGPASS', 'NOPERM'];
 const CURE = 'Check the address and the server, then run the command again.';
@@ -52,8 +53,8 @@ export class Interrupted extends FolkmootError {
 }
 
 export interface ServerOptions {
-  /** Before each repeat of a batch. */
-  readonly pauses_ms?: readonly number[];
+  /** How often a batch is repeated at most. */
+  readonly retries?: number;
   readonly onPush?: (value: RespValue) => void;
 }
 
@@ -61,16 +62,16 @@ export class RedisServer {
   readonly address: RedisAddress;
   /** Batches that got no answer, or a passing error. Their writes may take effect later, and the server may have restarted. */
   interruptions = 0;
-  readonly #pauses_ms: readonly number[];
+  readonly #retries: number;
   readonly #onPush: ((value: RespValue) => void) | undefined;
   #connection: RespConnection | undefined;
   /** -1 until the connection is set up. */
   #database = -1;
   #mayRetry = false;
 
-  constructor(address: RedisAddress, { pauses_ms = PAUSES_MS, onPush }: ServerOptions = {}) {
+  constructor(address: RedisAddress, { retries = BACKOFF.retries, onPush }: ServerOptions = {}) {
     this.address = address;
-    this.#pauses_ms = pauses_ms;
+    this.#retries = retries;
     this.#onPush = onPush;
   }
 
@@ -87,11 +88,15 @@ export class RedisServer {
       for (const reply of replies) this.#check(reply, false);
       return replies;
     };
-    return retry(this.#pauses_ms, send, (error, isLast) => {
-      if (!(error instanceof ConnectionLost)) throw error;
-      this.close();
-      this.interruptions += 1;
-      if (!this.#mayRetry || isLast) throw new Interrupted(this.#about(error.message));
+    return pRetry(send, {
+      ...BACKOFF,
+      retries: this.#retries,
+      onFailedAttempt: ({ error, retriesLeft }) => {
+        if (!(error instanceof ConnectionLost)) throw error;
+        this.close();
+        this.interruptions += 1;
+        if (!this.#mayRetry || retriesLeft === 0) throw new Interrupted(this.#about(error.message));
+      },
     });
   }
 
