@@ -2,7 +2,7 @@
  * The size and the free space of the file system that a folder is on, as `df` shows them.
  *
  * Blocks are counted in `frsize`. `bsize` is the best size of a transfer, which FUSE file systems choose freely: on the bind mounts
- * of Docker Desktop it is 256 times as much.
+ * of Docker Desktop it is 256 times as much. Node.js 26.0 reports only `bsize`.
  */
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
@@ -25,9 +25,10 @@ export function spaceOf({
   bavail,
   bfree,
   blocks,
-  frsize,
+  bsize,
+  frsize = bsize,
   type,
-}: Pick<StatsFs, 'bavail' | 'bfree' | 'blocks' | 'frsize' | 'type'>): VolumeSpace | null {
+}: Pick<StatsFs, 'bavail' | 'bfree' | 'blocks' | 'bsize' | 'frsize' | 'type'>): VolumeSpace | null {
   if (blocks === 0) return null;
   return { free_bytes: bavail * frsize, size_bytes: (blocks - bfree + bavail) * frsize, type: type >>> 0 };
 }
