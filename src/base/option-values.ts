@@ -2,8 +2,8 @@
  * From what the user said (flags, environment, config file) to checked values. The first of these that names an option
  * wins. Every complaint names where the bad value came from. Pure: reading the file is `node/config-file.ts`.
  */
+import { distance as editDistance } from 'fastest-levenshtein';
 import { canonicalHost } from './address.ts';
-import { editDistance } from './edit-distance.ts';
 import { FolkmootError } from './errors.ts';
 import { type CommandName, type OptionSpec, runsNodes } from './options/option-spec.ts';
 import {

@@ -2,7 +2,7 @@
  * Options whose absence turns a protection off. An empty variable, as a failed look-up of a secret leaves it, or a misspelt one
  * would do that unnoticed, so for these options both are errors. For the others an empty variable counts as not set.
  */
-import { editDistance } from './edit-distance.ts';
+import { distance as editDistance } from 'fastest-levenshtein';
 import { FolkmootError } from './errors.ts';
 import type { CommandName } from './options/option-spec.ts';
 import { environmentName, OPTIONS, type OptionName } from './options.ts';
