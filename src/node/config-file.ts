@@ -1,13 +1,14 @@
 /** Reads a config file. It may hold passwords, so no error quotes its text. */
 import { readFile } from 'node:fs/promises';
+import stripJsonComments from 'strip-json-comments';
 import { decodeText } from '../base/decode-text.ts';
 import { FolkmootError } from '../base/errors.ts';
-import { plainJson } from '../base/plain-json.ts';
 
 export async function readConfigFile(path: string): Promise<unknown> {
   let text: string;
   try {
-    text = plainJson(decodeText(await readFile(path)));
+    // Spaces take the place of comments and trailing commas, so each mistake stays in its line.
+    text = stripJsonComments(decodeText(await readFile(path)), { trailingCommas: true });
   } catch (cause) {
     const cure = 'Check the path and its permissions.';
     throw new FolkmootError('CONFIG_FILE', `cannot read the config file ${path}`, cure, { cause });

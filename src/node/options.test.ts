@@ -81,7 +81,7 @@ test.each<[string, string | Buffer]>([
 test.each([
   ['/* a\r\n b */ {\r\n// c\r\n"zone": b\r\n}', 4],
   ['{ // a\n"zone": "a",\n/* never closed\n"name": "b"\n}', 3],
-  ['{ // a\n,\n}', 2],
+  ['{ "zone": "a", // a\n,\n}', 2],
   ['{ // a\n"redis-port": 1/**/2\n}', 2],
   ['{ // a\n"zone": "a // b,\n"name": "c"\n}', 2],
 ])('comments do not hide or shift the mistake in %j', async (text, line) => {
