@@ -12,7 +12,7 @@ const GLOBALS = 'const { Buffer, performance } = globalThis;';
 /** Declarations that the public ones only lead to. The package leaves their comments out. */
 const INTERNAL_TYPES = /^(cluster\/(?!view\.)|console|doors|pg|raft|storage|tablet)/;
 /** Packages that come only as ES modules, which Jest cannot require. They go into the bundles, with their licences. */
-const INLINED = ['is-network-error', 'p-retry', 'strip-json-comments'];
+const INLINED = ['is-network-error', 'p-retry', 'strip-json-comments', 'tinyqueue'];
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = process.argv[2];

@@ -5,7 +5,7 @@
  * Invariant: a key before `next` is left out only if it is no match, is beyond the bound, or is farther than `count` keys of the list.
  * In an approximate search that is only likely.
  */
-import { Heap } from '../../../base/heap.ts';
+import TinyQueue from 'tinyqueue';
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey, KeyRange } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
@@ -62,7 +62,7 @@ export function shortlist(
 
 /** Undefined when that takes more than a piece: a filter refuses the near ones, or too many are about equally near. */
 function nearestIn({ disk }: Transaction, window: Window, query: NearestQuery): ByteKey[] | undefined {
-  const nearest = new Heap((a: number, b: number) => a > b);
+  const nearest = new TinyQueue<number>([], (a, b) => (a > b ? -1 : 0));
   const measured = new Map<ByteKey, number | undefined>();
   let { bound } = query;
   for (;;) {
@@ -78,8 +78,8 @@ function nearestIn({ disk }: Transaction, window: Window, query: NearestQuery): 
       measured.set(key, distance);
       if (distance === undefined || distance > bound) continue;
       nearest.push(distance);
-      if (nearest.size > query.count) nearest.pop();
-      if (nearest.size === query.count) bound = nearest.peek() as number;
+      if (nearest.length > query.count) nearest.pop();
+      if (nearest.length === query.count) bound = nearest.peek() as number;
     }
   }
   return [...measured].flatMap(([key, distance]) => (distance !== undefined && distance <= bound ? key : []));

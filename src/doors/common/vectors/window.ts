@@ -1,5 +1,5 @@
 /** The blocks that one piece of a search compares, with the least distance of each row. Only one is in use at a time. */
-import { Heap } from '../../../base/heap.ts';
+import TinyQueue from 'tinyqueue';
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey, KeyRange } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
@@ -37,7 +37,7 @@ export class Window {
   readonly #target: QuantizedQuery;
   readonly #inOrder: Rows[] = [];
   /** Few rows are ever taken, so only the nearest of each block are ordered. */
-  readonly #byDistance = new Heap<Rows>((a, b) => a.least < b.least);
+  readonly #byDistance = new TinyQueue<Rows>([], (a, b) => (a.least < b.least ? -1 : 0));
 
   constructor(transaction: Transaction, source: VectorSource, range: KeyRange, target: QuantizedQuery) {
     this.#target = target;

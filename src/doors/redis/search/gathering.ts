@@ -5,7 +5,7 @@
  * Invariant: once complete, it has each document from `#floor` on that had an entry in the plan at that moment. It is only a cache: a
  * leader that lacks it gathers again from the search's position.
  */
-import { Heap } from '../../../base/heap.ts';
+import TinyQueue from 'tinyqueue';
 import { share_bytes } from '../../../base/memory-shares.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { DerivedState } from '../../../tablet/derived-states.ts';
@@ -36,7 +36,7 @@ export class Gathering implements DerivedState, Cached {
   /** In the last of the ranges. */
   #position = '';
   #floor: string;
-  #refs = new Heap<string>((a, b) => a < b);
+  #refs = new TinyQueue<string>([], ascending);
   /** Those that have left the heap. A piece may be repeated, so they stay until the position has passed them. */
   #taken: string[] = [];
   #unpaid_bytes = 0;
@@ -78,7 +78,7 @@ export class Gathering implements DerivedState, Cached {
   /** Up to `count` refs, after `skipped` others from the floor on. */
   refs(skipped: number, count: number): string[] {
     const taken = this.#taken;
-    while (taken.length < skipped + count && this.#refs.size > 0) {
+    while (taken.length < skipped + count && this.#refs.length > 0) {
       const ref = this.#refs.pop() as string;
       if (ref >= this.#floor && ref !== taken.at(-1)) taken.push(ref);
     }
@@ -95,7 +95,7 @@ export class Gathering implements DerivedState, Cached {
   evict(): void {
     this.isEvicted = true;
     this.#ranges = [];
-    this.#refs = new Heap((a, b) => a < b);
+    this.#refs = new TinyQueue<string>([], ascending);
   }
 
   end(): void {
@@ -111,4 +111,9 @@ export class Gathering implements DerivedState, Cached {
     if (!gatheringMemory.take(this, this.#unpaid_bytes, this.#usedAt_ms)) this.evict();
     this.#unpaid_bytes = 0;
   }
+}
+
+/** The queue asks only which comes first, and its default order would compare the strings twice. */
+function ascending(a: string, b: string): number {
+  return a < b ? -1 : 0;
 }

@@ -1,5 +1,5 @@
 /** The reducers of GROUPBY. All are exact, also those that Redis estimates. */
-import { Heap } from '../../../../base/heap.ts';
+import TinyQueue from 'tinyqueue';
 import { replyError } from '../../protocol/errors.ts';
 import { Arguments, quoted, unsupported } from '../arguments.ts';
 import { type Expression, propertyName, type Scope } from './expression.ts';
@@ -91,22 +91,22 @@ function deviation(read: Expression): Reducer {
   };
 }
 
-const isLess = (a: number, b: number): boolean => a < b;
-const isGreater = (a: number, b: number): boolean => a > b;
+const ascending = (a: number, b: number): number => (a < b ? -1 : 0);
+const descending = (a: number, b: number): number => (a > b ? -1 : 0);
 
 /** By the nearest rank, so the result is one of the numbers. Two heaps meet at that rank, because a sort at the end could not pause. */
 function quantile(read: Expression, share: number | undefined): Reducer {
   if (share === undefined || share < 0 || share > 1) throw replyError('ERR Percentage must be between 0.0 and 1.0');
   return ({ budget }) => {
-    const [lower, upper] = [new Heap(isGreater), new Heap(isLess)];
+    const [lower, upper] = [new TinyQueue([], descending), new TinyQueue([], ascending)];
     const add = (row: Row): void => {
       const number = numberOf(read(row, budget));
       if (number === undefined || Number.isNaN(number)) return;
       budget.hold(bytesOf(number));
       (number <= (lower.peek() ?? number) ? lower : upper).push(number);
-      const rank = Math.max(1, Math.ceil(share * (lower.size + upper.size)));
-      if (lower.size > rank) upper.push(lower.pop() as number);
-      if (lower.size < rank) lower.push(upper.pop() as number);
+      const rank = Math.max(1, Math.ceil(share * (lower.length + upper.length)));
+      if (lower.length > rank) upper.push(lower.pop() as number);
+      if (lower.length < rank) lower.push(upper.pop() as number);
     };
     return { add, result: () => lower.peek() ?? Number.NaN };
   };

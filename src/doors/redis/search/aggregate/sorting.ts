@@ -1,5 +1,5 @@
 /** SORTBY. It keeps only the rows that its limit needs, in a heap, which unlike `Array.sort` can pause after any row. */
-import { Heap } from '../../../../base/heap.ts';
+import TinyQueue from 'tinyqueue';
 import type { Arguments } from '../arguments.ts';
 import { type Expression, propertyName, type Scope } from './expression.ts';
 import { isSignal, type Limit, type Step } from './steps.ts';
@@ -23,7 +23,7 @@ export function parseSortKey(args: Arguments, scope: Scope): SortKey {
 
 export function sorting(keys: readonly SortKey[], { offset, count }: Limit): Step {
   return function* (rows, { budget }) {
-    const heap = new Heap(comesLater(keys));
+    const heap = new TinyQueue([], lastFirst(keys));
     for (const row of rows) {
       if (isSignal(row)) {
         yield row;
@@ -33,13 +33,13 @@ export function sorting(keys: readonly SortKey[], { offset, count }: Limit): Ste
       const bytes = rowBytes(row) + bytesOf(values);
       budget.hold(bytes);
       heap.push({ row, values, bytes });
-      if (heap.size > offset + count) budget.release((heap.pop() as Entry).bytes);
+      if (heap.length > offset + count) budget.release((heap.pop() as Entry).bytes);
       if (budget.endRow(bytes)) yield 'pause';
     }
     const reversed: Entry[] = [];
-    while (heap.size > 0) {
+    while (heap.length > 0) {
       const entry = heap.pop() as Entry;
-      if (heap.size >= offset) reversed.push(entry);
+      if (heap.length >= offset) reversed.push(entry);
       else budget.release(entry.bytes);
       if (budget.endRow(entry.bytes)) yield 'pause';
     }
@@ -50,12 +50,12 @@ export function sorting(keys: readonly SortKey[], { offset, count }: Limit): Ste
   };
 }
 
-function comesLater(keys: readonly SortKey[]): (a: Entry, b: Entry) => boolean {
+function lastFirst(keys: readonly SortKey[]): (a: Entry, b: Entry) => number {
   return (a, b) => {
     for (let at = 0; at < keys.length; at += 1) {
       const order = sortOrder(a.values[at], b.values[at], (keys[at] as SortKey).isDescending);
-      if (order !== 0) return order > 0;
+      if (order !== 0) return -order;
     }
-    return a.row.id > b.row.id;
+    return a.row.id > b.row.id ? -1 : 0;
   };
 }
