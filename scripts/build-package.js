@@ -26,10 +26,9 @@ if (result.status !== 0) process.exit(result.status ?? 1);
 
 const libraries = { index: join(dist, 'index.js'), testing: join(dist, 'testing/index.js') };
 // Node.js needs half a second of processor to find and link the several hundred modules of a node, each time that one starts.
-// CommonJS, since Jest needs it, and since our cache of bytecode takes nothing else (src/cli/code-cache.ts).
-const command = { main: join(dist, 'cli/main.js'), 'code-cache': join(dist, 'cli/code-cache.js') };
-const chunks = await bundle({ ...command, ...libraries }, 'cjs', 'cjs', 'cjs');
-writeEsmEntry('main', "require('../cjs/code-cache.cjs').runWithCodeCache(require.resolve('../cjs/main.cjs'));");
+// CommonJS, since Jest needs it.
+const chunks = await bundle({ main: join(dist, 'cli/main.js'), ...libraries }, 'cjs', 'cjs', 'cjs');
+writeEsmEntry('main', "require('../cjs/main.cjs');");
 for (const { name, exports } of chunks.filter(({ isEntry, name }) => isEntry && name in libraries)) {
   writeEsmEntry(name, `export const { ${exports.join(', ')} } = require('../cjs/${name}.cjs');`);
 }
@@ -54,7 +53,7 @@ async function bundle(input, folder, format, extension) {
     format,
     comments: false,
     intro: GLOBALS,
-    // Code from V8's cache cannot call `import()`.
+    // Jest refuses `import()`.
     ...(format === 'cjs' && { strict: true, dynamicImportInCjs: false }),
     entryFileNames: `[name].${extension}`,
     chunkFileNames: `part-[name].${extension}`,

@@ -1,5 +1,6 @@
 /** `folkmoot start`: one node of a real cluster, in the foreground. Also what `up`, `demo` and tests start as child processes. */
 
+import { flushCompileCache } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FirstAccess } from '../admin/admin-source.ts';
 import { describeError, FolkmootError, folderError } from '../base/errors.ts';
@@ -21,7 +22,6 @@ import { fittedToMemory, memoryLimit_bytes } from '../node/machine-limits.ts';
 import type { NodeApi } from '../node/node-api.ts';
 import { nodeOptionsFrom, portsFrom } from '../node/options.ts';
 import type { ScheduledBackup } from './backup/scheduled.ts';
-import { saveCodeCache } from './code-cache.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { accessRequest, accessWithoutUser } from './first-access.ts';
 import { refuseLocalCluster } from './local-folder.ts';
@@ -164,7 +164,8 @@ async function serve(
     () => undefined,
   );
   await Promise.race([started, sleep(LOADED_AFTER_MS)]);
-  saveCodeCache();
+  // Node.js would write it only at the exit, which a node may never reach.
+  flushCompileCache();
   // No sooner: once a flag is changed, V8 rejects all cached code, also that of Node.js's own modules in a new thread.
   allowGarbage();
   await started;

@@ -101,13 +101,16 @@ test('a node leaves its bytecode, which the next one accepts', async () => {
     `import { createCluster } from 'folkmoot/testing';\nawait (await createCluster({ nodes: 1 })).close();`,
   );
   const cache = join(folder, 'node_modules/folkmoot/dist/compile-cache');
+  // What earlier tests have left may have come from other flags.
+  await rm(cache, { recursive: true, force: true });
   const inodesAfterStart = async (): Promise<number[]> => {
     await run(process.execPath, ['cached.mjs'], { cwd: folder });
-    const names = (await readdir(cache)).filter((name) => name.startsWith('part-node.'));
-    return Promise.all(names.map(async (name) => (await stat(join(cache, name))).ino));
+    const files = await Promise.all((await readdir(cache, { recursive: true })).map((name) => stat(join(cache, name))));
+    return files.filter((file) => file.isFile()).map(({ ino }) => ino);
   };
   const first = await inodesAfterStart();
-  expect([first.length, await inodesAfterStart()]).toEqual([1, first]);
+  expect(first).not.toEqual([]);
+  expect(await inodesAfterStart()).toEqual(expect.arrayContaining(first));
 });
 
 test.each([
