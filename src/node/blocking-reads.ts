@@ -22,7 +22,7 @@ export class BlockingReads {
     const { logger, host } = this.#options;
     const cause =
       pageCache() === null
-        ? 'that takes 64-bit Linux and the optional package koffi'
+        ? 'that takes 64-bit Linux with preadv2 in its C library'
         : 'its file system refuses RWF_NOWAIT; put the data on a volume with ext4 or XFS';
     // On loopback it is a trial, as by `folkmoot up` in a container.
     logger[isLoopback(host) ? 'info' : 'warn'](

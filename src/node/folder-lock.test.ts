@@ -1,6 +1,5 @@
-import { spawnSync } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { hostname, tmpdir } from 'node:os';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { lockFolder } from './folder-lock.ts';
@@ -28,17 +27,6 @@ test('a folder is locked once, and free again after the release', async () => {
 test('a folder that is missing is made', async () => {
   const lock = await lockFolder(join(folder, 'a', 'b'));
   await lock.release();
-});
-
-test('a holder that is gone does not count', async () => {
-  await writeFile(lockFile, JSON.stringify({ pid: 2 ** 22 + 1, host: hostname(), started: '1' }));
-  await (await lockFolder(folder)).release();
-});
-
-test('a holder whose process id belongs to another process now does not count', async () => {
-  if (process.platform !== 'linux') return;
-  await writeFile(lockFile, JSON.stringify({ pid: process.pid, host: hostname(), started: '1' }));
-  await (await lockFolder(folder)).release();
 });
 
 test('a lock that was torn by a crash does not count', async () => {
@@ -83,8 +71,8 @@ test('of many that want a folder at once, one has it at a time', async () => {
   expect(used).toBeGreaterThan(0);
 });
 
-test('a holder on another machine that has no such lock counts, and the cure says what to remove', async () => {
-  await writeFile(lockFile, JSON.stringify({ pid: 1, host: 'elsewhere', started: '' }));
+test('a holder that took no lock, as release 0.6 on musl, counts, and the cure says what to remove', async () => {
+  await writeFile(lockFile, JSON.stringify({ pid: 1, host: 'elsewhere', started: '', isLocked: false }));
   await expect(lockFolder(folder)).rejects.toMatchObject({ cure: expect.stringContaining(lockFile) });
 });
 
@@ -95,21 +83,9 @@ test('a path that is no folder is an error with the path', async () => {
   await mkdir(join(folder, 'x'));
 });
 
-test.runIf(process.platform === 'linux')(
-  "without the system's lock, containers of one machine still see who lives",
-  async () => {
-    const lockWithout = () => lockFolder(folder, () => 'none');
-    const lock = await lockWithout();
-    const holder = JSON.parse(await readFile(lockFile, 'utf8'));
-    // A container with the same host name, whose process ids mean nothing here.
-    await writeFile(lockFile, JSON.stringify({ ...holder, pid: 2 ** 22 + 1 }));
-    await expect(lockWithout()).rejects.toMatchObject({ code: 'FOLDER_IN_USE' });
-    await lock.release();
-    // One that was killed, and had another host name.
-    const dies = "require('net').createServer().listen('process.sock', () => process.kill(process.pid, 'SIGKILL'))";
-    spawnSync(process.execPath, ['-e', dies], { cwd: folder });
-    await writeFile(lockFile, JSON.stringify({ ...holder, host: 'killed' }));
-    await (await lockWithout()).release();
-    expect(await readdir(folder)).toEqual([]);
-  },
-);
+test.runIf(process.platform === 'linux')('the lock is of the kind that earlier releases take', async () => {
+  const lock = await lockFolder(folder);
+  const { ino } = await stat(lockFile);
+  expect(await readFile('/proc/locks', 'utf8')).toMatch(new RegExp(`OFDLCK +ADVISORY +WRITE .*:${ino} 0 EOF`));
+  await lock.release();
+});

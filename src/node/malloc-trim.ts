@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 
 let trim: Promise<((pad: number) => Promise<unknown>) | null> | undefined;
 
-/** On a thread of the pool. Does nothing without glibc, or without the optional package `koffi`. */
+/** On a thread of the pool. Does nothing without glibc. */
 export async function mallocTrim(): Promise<void> {
   if (process.platform !== 'linux') return;
   trim ??= import('koffi')

@@ -21,7 +21,7 @@ export interface PageCache {
 
 let loaded: PageCache | null | undefined;
 
-/** Null on other systems, and without the optional package `koffi`. */
+/** Null on other systems, and where the C library lacks `preadv2`. */
 export function pageCache(): PageCache | null {
   if (loaded !== undefined) return loaded;
   try {

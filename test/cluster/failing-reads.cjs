@@ -2,11 +2,16 @@
 const fs = require('node:fs');
 const Module = require('node:module');
 
-// With that package, reads of cached blocks would pass by Node.js.
+// By `preadv2`, reads of cached blocks would pass by Node.js.
 const load = Module._load;
 Module._load = (name, ...rest) => {
-  if (name === 'koffi') throw new Error('not installed');
-  return load(name, ...rest);
+  const loaded = load(name, ...rest);
+  if (name !== 'koffi') return loaded;
+  const funcOf = (library) => (signature) => {
+    if (signature.includes('preadv2')) throw new Error('no such function');
+    return library.func(signature);
+  };
+  return { ...loaded, load: (path) => ({ func: funcOf(loaded.load(path)) }) };
 };
 
 const fails = (descriptor) =>

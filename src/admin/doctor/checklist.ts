@@ -26,7 +26,7 @@ const NODE_CHECKS: readonly (Point & { readonly fails: (node: CheckedNode) => bo
     fails: (node) => node.blocksOnReads === true,
     problem: 'reads from the disk hold up all clients of',
     effect: 'Once the data no longer fits into memory, every request waits for the reads of the others.',
-    cure: "Keep the data on a volume with ext4 or XFS, not in a container's own file system. Run 64-bit Linux, with the optional package koffi.",
+    cure: "Keep the data on a volume with ext4 or XFS, not in a container's own file system. Run 64-bit Linux.",
   },
   {
     code: 'plain-clients',
