@@ -187,7 +187,6 @@ export class Unpacker {
     this.#archive = new TarReader({
       begin: (entry) => this.#begin(entry),
       data: (bytes) => this.#files.append(bytes),
-      end: async () => undefined,
     });
   }
 

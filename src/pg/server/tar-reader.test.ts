@@ -24,21 +24,20 @@ function archive(): Buffer {
 
 async function read(pieces: readonly Buffer[]): Promise<string[]> {
   const seen: string[] = [];
-  let bytes = 0;
+  let missing = 0;
   const reader = new TarReader({
-    begin: async ({ kind, path, target }) => {
-      seen.push(`${kind} ${path}${target === '' ? '' : ` -> ${target}`}`);
-      bytes = 0;
+    begin: async ({ kind, path, bytes }) => {
+      expect(missing).toBe(0);
+      seen.push(`${kind} ${path}`, ...(kind === 'file' ? [`${bytes} bytes`] : []));
+      missing = bytes;
     },
     data: async (piece) => {
-      bytes += piece.length;
-    },
-    end: async () => {
-      seen.push(`${bytes} bytes`);
+      missing -= piece.length;
     },
   });
   for (const piece of pieces) await reader.write(piece);
   reader.close();
+  expect(missing).toBe(0);
   return seen;
 }
 
@@ -56,7 +55,7 @@ describe.skipIf(!hasGnuTar())(`archives made by tar${needs(hasGnuTar(), 'GNU tar
           '512 bytes',
           'file base/1/empty',
           '0 bytes',
-          'link base/16384 -> /elsewhere',
+          'link base/16384',
           'file base/more',
           '1300 bytes',
         ]);
@@ -68,6 +67,11 @@ describe.skipIf(!hasGnuTar())(`archives made by tar${needs(hasGnuTar(), 'GNU tar
   test('an archive that was cut off is told from a whole one', async () => {
     const end = bytes.indexOf('m'.repeat(100)) + 50;
     await expect(read([bytes.subarray(0, end)])).rejects.toThrow(/ends within/);
+    await expect(read([bytes.subarray(0, 600)])).rejects.toThrow(/ends within/);
+  });
+
+  test('a header that was wiped does not pass for the end', async () => {
+    await expect(read([Buffer.from(bytes).fill(0, 512, 1_024)])).rejects.toThrow(/after the end/);
   });
 
   test('a flipped bit of a header is seen', async () => {
@@ -86,6 +90,7 @@ test('an entry that would leave the folder, and one of another kind, are refused
     ['/etc/passwd', '0'],
     ['base/../../x', '0'],
     ['device', '3'],
+    ['unheard-of', 'Z'],
   ] as const) {
     await expect(read([header(name, kind)]), name).rejects.toThrow(/outside|unknown kind/);
   }
@@ -101,7 +106,6 @@ test('a file of more than 8 GiB has a size in binary', async () => {
   const reader = new TarReader({
     begin: async (entry) => void sizes.push(entry.bytes),
     data: async () => undefined,
-    end: async () => undefined,
   });
   await reader.write(bytes);
   expect(sizes).toEqual([9 * 1024 ** 3]);
