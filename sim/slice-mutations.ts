@@ -30,7 +30,6 @@ export const SLICE_MUTATIONS: readonly Mutation[] = [
     lasting: 'does not reach a new replica',
     edits: [SENDER_CHECKS_NO_BLOCK, RECEIVER_CHECKS_NO_VALUE],
   },
-  inSeeds('slices-go-to-older-nodes', edit('tablet/snapshots/sender.ts', 'return maySendSlices() && ', 'return ')),
   inTests('sender-of-a-slice-checks-no-block', SENDER_CHECKS_NO_BLOCK),
   inTests('receiver-of-a-slice-checks-no-value', RECEIVER_CHECKS_NO_VALUE),
   inTests('slice-shows-what-a-range-hides', edit(BLOCKS, 'if (deleted !== null) hidden.push(deleted);', '')),

@@ -136,7 +136,6 @@ export class BackupLoad implements Asker {
       cluster: this,
       name: 'simulated',
       tablets,
-      takesSlices: () => this.#world.swarm.heldUntil_ms === 0,
       findTablets: async () => {
         const known = this.#prng.pick(this.#world.machines).process?.cluster.view().tablets ?? [];
         return known.length > 0 ? known : tablets;

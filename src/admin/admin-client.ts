@@ -168,18 +168,14 @@ export class AdminClient {
     await this.call('POST', `/api/nodes/${node}/remove`, { giveUpPostgres });
   }
 
-  /** An older node refuses a body without `zone`, so it never takes a list for its first zone. */
   async setPreferredZones(zones: readonly string[]): Promise<void> {
     await this.call('POST', '/api/preferred-zone', zones.length > 1 ? { zones } : { zone: zones[0] ?? null });
   }
 
   async finishUpgrade(): Promise<FinishedUpgrade> {
-    const finished = (await this.call('POST', '/api/upgrade/finish', {}).catch((error: unknown) => {
-      if (error instanceof FolkmootError && error.code === 'NOT_FOUND') return null;
-      throw error;
-    })) as FinishedUpgrade | null;
-    // A node of 0.3 does not know the request, and a later one knows of no upgrade beyond its own.
-    if (finished !== null && (finished.wasRaised || finished.clusterVersion >= NEWEST_VERSION)) return finished;
+    const finished = (await this.call('POST', '/api/upgrade/finish', {})) as FinishedUpgrade;
+    // A node of the last release knows of no upgrade beyond its own.
+    if (finished.wasRaised || finished.clusterVersion >= NEWEST_VERSION) return finished;
     const text = `the upgrade cannot be finished: the node at ${this.#address.host} runs an older release`;
     throw new FolkmootError('WRONG_VERSION', text, 'Nothing was changed. Upgrade it first.');
   }

@@ -17,17 +17,17 @@ export interface ClusterStatus {
   readonly tablets: readonly TabletStatus[];
   /** Tablets that have fewer living and current voters than the replication factor asks for and the nodes allow. */
   readonly underReplicated: number;
-  /** Tablets whose replicas share a zone or a machine although the nodes allow better. Left out before 0.3. */
+  /** Tablets whose replicas share a zone or a machine although the nodes allow better. */
   readonly misplaced?: readonly TabletId[] | undefined;
-  /** The group that holds members, users and schemas. `leader` is 0 while there is none. Left out before 0.3. */
+  /** The group that holds members, users and schemas. `leader` is 0 while there is none. */
   readonly metadata?: { readonly voters: readonly NodeId[]; readonly leader: NodeId } | undefined;
-  /** Replicas that each tablet is to have, once there are enough nodes. Left out before 0.3. */
+  /** Replicas that each tablet is to have, once there are enough nodes. */
   readonly replicationFactor?: number | undefined;
   /** The zone that is to have the leaders and the primaries of PostgreSQL, where one is preferred. */
   readonly preferredZone?: string | undefined;
   /** That zone and those that take its place, the best first. Left out unless they are several. */
   readonly preferredZones?: readonly string[] | undefined;
-  /** Whether Redis database 0 is spread over all tablets, or together on one. Left out before 0.4. */
+  /** Whether Redis database 0 is spread over all tablets, or together on one. */
   readonly redisKeys?: 'spread' | 'together' | undefined;
   /** What is being restored from a backup, from the start of `folkmoot restore` until it has succeeded. */
   readonly restoring?: string | undefined;
@@ -43,11 +43,11 @@ export interface ClusterStatus {
   readonly postgresGroups?: readonly PostgresGroupStatus[];
   /** The last move of a database to a new group. */
   readonly postgresMove?: PostgresMoveStatus;
-  /** Of the node that answered; `used_bytes` is without the page cache. Left out before 0.5. */
+  /** Of the node that answered; `used_bytes` is without the page cache. */
   readonly memory?: { readonly used_bytes: number; readonly budget_bytes: number; readonly waitingClients: number };
   /** Version of the software of the node that answered. */
   readonly version: string;
-  /** What all members understand: 1 for release 0.1, which leaves the field out, 2 for 0.2, and so on. */
+  /** What all members understand: 6 for release 0.6, and 7 for 0.7. */
   readonly clusterVersion?: number;
   /** A node keeps the version from rising, by `--hold-cluster-version`. */
   readonly clusterVersionHeld?: boolean;
@@ -70,7 +70,7 @@ export interface PostgresStatus {
   /** 0 while there is none. */
   readonly primary: NodeId;
   readonly servers: readonly PostgresServerStatus[];
-  /** The servers that commits and elections count on. Left out before 0.4. */
+  /** The servers that commits and elections count on. */
   readonly voters?: readonly NodeId[];
   /** How many readers were asked for; those that there are, are among `servers`. */
   readonly readersWanted?: number;

@@ -33,7 +33,6 @@ export interface NodeUsage {
   /** 1 is a whole core; null until there are two readings. */
   readonly cpu: number | null;
   readonly memory_bytes: number;
-  /** Nodes before 0.5 do not tell. */
   readonly memoryBudget?: { readonly used_bytes: number; readonly budget_bytes: number } | undefined;
   readonly disk: { readonly free_bytes: number; readonly size_bytes: number } | null;
 }
@@ -200,7 +199,6 @@ export interface SqlTransaction {
   readonly state: string;
   readonly age_ms: number;
   readonly statement: string;
-  /** Nodes before 0.5 do not tell, and cannot end it. */
   readonly startedAt_us?: number | undefined;
 }
 

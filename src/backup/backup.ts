@@ -7,7 +7,7 @@ import type { TargetName } from '../cluster/backup/schedules.ts';
 import { isStreamVersion } from '../cluster/backup/stream.ts';
 import { Chain, type ChainOptions } from './chain.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
-import { admitsStandbys, askStanding, tellSupersession } from './generation.ts';
+import { askStanding, tellSupersession } from './generation.ts';
 import { damaged } from './repository/envelope.ts';
 import { LONG_CHAIN } from './repository/repository.ts';
 import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
@@ -143,7 +143,6 @@ async function replaceDamaged(run: Run, error: unknown): Promise<Seal> {
 
 /** A bridge only saves standbys a copy, so the backup goes on without one that fails. */
 async function tryBridge(run: Run, newest: OpenChain): Promise<void> {
-  if (!admitsStandbys(run.link)) return;
   let attempts = 0;
   // A full target needs the pruning that comes afterwards.
   const mayPass = (error: unknown): boolean =>
@@ -222,7 +221,7 @@ async function fullBackup(run: Run, goesOn: boolean, previousChain?: string): Pr
     try {
       // It may be ahead of the schedule, so a successor would not know of it otherwise.
       if (goesOn && start.saved === undefined) await chain.saveProgress();
-      const seal = await chain.seal(previousChain !== undefined && admitsStandbys(run.link) ? { previousChain } : {});
+      const seal = await chain.seal(previousChain !== undefined ? { previousChain } : {});
       report(sealLine(seal));
       if (!goesOn) await chain.end();
       return seal;

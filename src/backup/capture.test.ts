@@ -7,7 +7,6 @@ test('a later slice of a base skips none of the log, which the keys of the earli
   const log = { tablet: METADATA_SPAN.id, term: 1, index: 5 };
   const result = { start: { ...log, index: 9 }, next: null };
   const capture = new Capture({
-    takesSlices: () => true,
     cluster: { ask: () => Promise.resolve({ result, data: NO_DATA }) },
     tablets: [],
     positions: [{ log, next: 'm' }],

@@ -41,8 +41,6 @@ export interface CaptureOptions {
   /** The cluster's tablets now. Asked when one has to be copied and may have been split or merged. */
   readonly findTablets: () => Promise<readonly TabletSpan[]>;
   readonly positions: readonly Position[];
-  /** Whether bases may be slices, which readers of earlier releases do not know. */
-  readonly takesSlices: () => boolean;
   /** Adds records to the stream. */
   readonly write: (records: Buffer) => Promise<void>;
   /** No replica has the log any more that the stream needs next: the tablet is copied again. */
@@ -104,7 +102,7 @@ export class Capture {
 
   /** Copies a few slices of a base. */
   async copy(): Promise<void> {
-    const { cluster, write, takesSlices } = this.#options;
+    const { cluster, write } = this.#options;
     const [span] = this.uncopied;
     if (span === undefined) return;
     const position = this.#positions.get(span.id);
@@ -113,7 +111,7 @@ export class Capture {
       tablet: span.id,
       from: position?.next ?? '',
       index: position?.log.index ?? 0,
-      takesSlices: takesSlices(),
+      takesSlices: true,
     };
     const answer = await cluster.ask<BaseResult>('base', request, { leaderOf: span.id }).catch((error: unknown) => {
       if (describeError(error).code !== 'NOT_FOUND') throw error;

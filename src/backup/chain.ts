@@ -7,7 +7,6 @@ import { isRetriable, NO_DATA } from '../cluster/backup/messages.ts';
 import type { LastSeal } from '../cluster/backup/records.ts';
 import { type Moment, versionOfCuts } from '../cluster/backup/seal.ts';
 import { recordsOf, StreamVersion } from '../cluster/backup/stream.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { sectionsOf, type TabletId } from '../cluster/view.ts';
 import { Capture } from './capture.ts';
 import type { ClusterLink } from './cluster-link.ts';
@@ -95,7 +94,6 @@ export class Chain {
       tablets,
       findTablets: () => options.link.refresh().then(() => options.link.tablets),
       positions: detail?.positions.filter(({ log }) => !foreign.has(log.tablet)) ?? [],
-      takesSlices: () => options.link.clusterVersion >= ClusterVersion.v0_6,
       write: (records) => this.#write(records),
       fellBehind: (tablet) => this.#fellBehind(tablet),
     });
@@ -129,8 +127,6 @@ export class Chain {
 
   async #commit({ time_ms, pause_ms, cuts, place, tablets, sql }: StoredMoment, links: BridgeLinks): Promise<Seal> {
     const { link, writer } = this.#options;
-    // Leaders of older releases do not say which version they have.
-    if (link.clusterVersion < ClusterVersion.v0_3) await link.refresh();
     const clusterVersion = Math.max(versionOfCuts(cuts), link.clusterVersion);
     const parts = { tablets, ...sql };
     this.#parent = await writer.commit({
@@ -153,7 +149,6 @@ export class Chain {
   async #announce(seal: Seal, { time_ms, place }: StoredMoment): Promise<Seal> {
     const { link, notes } = this.#options;
     const name = { time_ms, chain: this.#name, place };
-    notes?.sealed(name);
     await link.ask('sealed', { ...name, schedule: notes?.schedule ?? null } satisfies LastSeal);
     return seal;
   }

@@ -14,6 +14,7 @@ import {
 } from '../cluster/backup/messages.ts';
 import { HOLD_TOO_SHORT } from '../cluster/backup/seal.ts';
 import type { TabletSpan } from '../cluster/backup/stream.ts';
+import { FIRST_VERSION, FLOOR_VERSION } from '../cluster/cluster-version.ts';
 
 const PATIENCE_MS = 60_000;
 const RETRY_MS = 250;
@@ -37,12 +38,18 @@ export class ClusterLink implements Asker {
 
   static async open(options: LinkOptions): Promise<ClusterLink> {
     const status = await options.first.status();
-    if (status.tablets.length > 0) return new ClusterLink(options, status);
-    throw new FolkmootError(
-      'NOT_FORMED',
-      'the cluster is not formed yet',
-      'Start all its nodes and run folkmoot init.',
-    );
+    const { tablets, clusterVersion = FIRST_VERSION } = status;
+    if (tablets.length === 0)
+      throw new FolkmootError(
+        'NOT_FORMED',
+        'the cluster is not formed yet',
+        'Start all its nodes and run folkmoot init.',
+      );
+    if (clusterVersion < FLOOR_VERSION) {
+      const text = `the cluster has version ${clusterVersion}, and this command needs ${FLOOR_VERSION} or newer`;
+      throw new FolkmootError('WRONG_VERSION', text, 'Use the command of the release that the nodes run.');
+    }
+    return new ClusterLink(options, status);
   }
 
   private constructor(options: LinkOptions, status: ClusterStatus) {

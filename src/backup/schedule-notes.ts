@@ -1,15 +1,7 @@
 /** Tells the cluster how a continuous backup is doing (cluster/backup/schedules.ts), and asks what its target has to hold. */
 import { describeError, ERRORS } from '../base/errors.ts';
 import type { Asker } from '../cluster/backup/messages.ts';
-import {
-  type Failure,
-  type History,
-  NO_HISTORY,
-  type Schedule,
-  type ScheduleNote,
-  type SealName,
-  type TargetName,
-} from '../cluster/backup/schedules.ts';
+import type { Failure, History, Schedule, ScheduleNote, TargetName } from '../cluster/backup/schedules.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 
 export class ScheduleNotes {
@@ -17,7 +9,6 @@ export class ScheduleNotes {
   readonly #cluster: Asker;
   readonly #underWay = new Set<string>();
   /** For a cluster that keeps no records. */
-  #ownHistory = NO_HISTORY;
 
   constructor(cluster: Asker, schedule: Schedule) {
     this.#cluster = cluster;
@@ -36,23 +27,14 @@ export class ScheduleNotes {
     this.#underWay.delete(kind);
   }
 
-  sealed(seal: SealName): void {
-    this.#ownHistory = { isOpened: true, seal };
-  }
-
   history(): Promise<History> {
-    return askHistory(this.#cluster, this.schedule, this.#ownHistory);
+    return askHistory(this.#cluster, this.schedule);
   }
 }
 
-/** What a continuous backup has stored in that target. `otherwise`: where the leader is of 0.3. */
-export async function askHistory(cluster: Asker, name: TargetName, otherwise = NO_HISTORY): Promise<History> {
-  try {
-    return (await cluster.ask<History>('schedule-history', name, { leaderOf: METADATA_TABLET })).result;
-  } catch (error) {
-    if (describeError(error).code !== 'BAD_REQUEST') throw error;
-    return otherwise;
-  }
+/** What a continuous backup has stored in that target. */
+export async function askHistory(cluster: Asker, name: TargetName): Promise<History> {
+  return (await cluster.ask<History>('schedule-history', name, { leaderOf: METADATA_TABLET })).result;
 }
 
 export function failureOf(error: unknown): Failure {

@@ -8,6 +8,8 @@ export const count: Shape<number> = (value): value is number => Number.isSafeInt
 export const finite: Shape<number> = (value): value is number => Number.isFinite(value);
 export const text: Shape<string> = (value) => typeof value === 'string';
 export const flag: Shape<boolean> = (value) => typeof value === 'boolean';
+/** For a part that whoever understands it checks later. */
+export const anything: Shape<unknown> = (_value): _value is unknown => true;
 
 export function listOf<T>(item: Shape<T>): Shape<readonly T[]> {
   return (value): value is readonly T[] => Array.isArray(value) && value.every(item);
@@ -69,4 +71,10 @@ export function parseJson(bytes: Buffer): unknown {
   } catch {
     return undefined;
   }
+}
+
+/** Undefined unless the bytes are JSON of that shape. */
+export function parseAs<T>(shape: Shape<T>, bytes: Buffer): T | undefined {
+  const value = parseJson(bytes);
+  return shape(value) ? value : undefined;
 }

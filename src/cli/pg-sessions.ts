@@ -1,7 +1,7 @@
 /** `folkmoot pg sessions` and `folkmoot pg terminate`. */
 import type { AdminClient } from '../admin/admin-client.ts';
 import { FolkmootError } from '../base/errors.ts';
-import type { SessionRow } from '../doors/postgres/session-list.ts';
+import type { SessionRow } from '../doors/postgres/gateway-peers.ts';
 import { type CommandContext, ExitCode } from './command.ts';
 import { left, right, table } from './table.ts';
 

@@ -58,7 +58,7 @@ async function untilRemoved(client: AdminClient, node: NodeStatus, timeout_ms: n
     if (!status.nodes.some(({ id }) => id === node.id)) return status;
     if (performance.now() - shownAt_ms >= PROGRESS_MS) {
       shownAt_ms = performance.now();
-      // Nodes before 0.3 do not tell.
+      // The removal does not depend on its progress line.
       const moves = (await client.moves().catch(() => [])).filter(({ from }) =>
         from.some((each) => isPartOf(status, node, each)),
       );
@@ -75,8 +75,8 @@ async function untilRemoved(client: AdminClient, node: NodeStatus, timeout_ms: n
 }
 
 /**
- * Who goes on to stop another node should find the metadata as safe as it can be. The planned voters may never come: a leader on
- * 0.3 chooses others, and none promotes a node that does not catch up.
+ * Who goes on to stop another node should find the metadata as safe as it can be. The planned voters may never come: no leader
+ * promotes a node that does not catch up.
  */
 async function untilVotersAreRight(client: AdminClient, node: NodeStatus, timeout_ms: number): Promise<void> {
   const end_ms = performance.now() + timeout_ms;
@@ -93,7 +93,7 @@ async function untilVotersAreRight(client: AdminClient, node: NodeStatus, timeou
   }
 }
 
-/** Null from a node before 0.4, or without an answer: the removal does not depend on it. */
+/** Null without an answer: the removal does not depend on it. */
 function planOf(client: AdminClient): Promise<PlanReport | null> {
   return client.plan().catch(() => null);
 }

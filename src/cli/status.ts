@@ -31,7 +31,7 @@ export const statusCommand: Command = {
       print(JSON.stringify(status, undefined, 2));
       return ExitCode.ok;
     }
-    // Nodes before 0.4 do not tell.
+    // The status is worth showing without it.
     const plan = await client.plan().catch(() => null);
     for (const line of statusLines(status, plan?.waits, options['per-process'])) print(line);
     return ExitCode.ok;

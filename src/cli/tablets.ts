@@ -43,8 +43,6 @@ async function reshape({ options, words, print }: CommandContext): Promise<ExitC
     );
     const { tablets, waitsFor = '' } = progress;
     if (tablets.length > 0) {
-      // Nodes of 0.3 name any successors, also those of another change that came first.
-      if (tablets.length !== (change === 'split' ? 2 : 1)) throw gone(tablet);
       const how = change === 'split' ? 'split into tablets' : 'merged with the next into tablet';
       print(options.json ? JSON.stringify(progress) : `tablet ${tablet} was ${how} ${tablets.join(' and ')}`);
       return ExitCode.ok;

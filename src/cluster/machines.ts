@@ -7,7 +7,7 @@ import { PROCESSES_MAX } from '../base/process-ports.ts';
 /** As in view.ts, which imports this file. */
 type NodeId = number;
 
-/** Says of a node that it is a further process of a machine. It never changes. From cluster version 6. */
+/** Says of a node that it is a further process of a machine. It never changes. */
 export interface Sibling {
   /** The id of the machine's first process. */
   readonly machine: NodeId;

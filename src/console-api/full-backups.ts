@@ -10,7 +10,6 @@ const TAKE = {
   argument: recordOf({}),
   result: recordOf({ hasSchedule: flag, begins: flag }),
 };
-/** Nodes before 0.6 keep every wish that they hear. */
 const KEEP = { name: 'console.full-backup-accepted', argument: recordOf({}), result: flag };
 const TIMEOUT_MS = 5_000;
 /** The backup follows the leader of the metadata group. After a crash it first waits out the lease on the target. */

@@ -16,7 +16,7 @@ export const doorCounts = recordOf({
   failed: finite,
   /** For each of `LATENCY_BOUNDS_S` and what is above them; zeros at the end may be left out. */
   durations: listOf(finite),
-  /** Of a span of time: the excess of the highest bucket that has requests. Nodes before 0.5 do not tell. */
+  /** Of a span of time: the excess of the highest bucket that has requests. */
   topExcess_us: optional(finite),
 });
 export type DoorCounts = TypeOf<typeof doorCounts>;

@@ -62,8 +62,8 @@ export function checkRuleCanHold(
   cluster: { readonly access: AccessControl; view(): ClusterView },
   certificates: CertificateFiles | null,
 ): void {
-  const since = change.do === 'doors' ? ClusterVersion.v0_7 : ClusterVersion.v0_6;
-  const obstacle = versionObstacle(cluster.view(), since, 'Rules for logins');
+  const obstacle =
+    change.do === 'doors' ? versionObstacle(cluster.view(), ClusterVersion.v0_7, 'Rules for logins') : null;
   if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Nothing was changed.');
   if (!cluster.access.isRequired) {
     const cure = 'Turn logins on first: start a node with --superuser=NAME.';

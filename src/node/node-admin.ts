@@ -9,10 +9,9 @@ import { LinkDelays } from '../base/link-delays.ts';
 import type { Obstacle } from '../base/obstacles.ts';
 import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
 import { changeUser, listUsers, setsRule, type UserChange, type UserRow } from '../cluster/access/users.ts';
-import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import { ConsoleService } from '../console-api/console-service.ts';
-import type { SessionFilter } from '../doors/postgres/session-list.ts';
+import type { SessionFilter } from '../doors/postgres/gateway-peers.ts';
 import { FIRST_GROUP } from '../pg/group/group-record.ts';
 import { isToJoin } from '../pg/group/members/wanted-voters.ts';
 import { PlannedOperations } from '../pg/planned/planned-operations.ts';
@@ -196,16 +195,10 @@ export class NodeAdmin implements AdminSource {
   }
 
   async setPreferredZones([zone, ...fallbacks]: readonly string[]): Promise<void> {
-    const view = this.#parts.cluster.view();
-    const isList = fallbacks.length > 0;
-    const obstacle = isList
-      ? versionObstacle(view, ClusterVersion.v0_6, 'a list of preferred zones')
-      : versionObstacle(view, ClusterVersion.v0_4, 'a preferred zone');
-    if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Nothing was changed.');
     await this.#parts.cluster.administration.request({
       type: 'setPreferredZone',
       zone: zone ?? null,
-      ...(isList && { fallbacks }),
+      ...(fallbacks.length > 0 && { fallbacks }),
     });
   }
 
@@ -232,11 +225,11 @@ export class NodeAdmin implements AdminSource {
   }
 
   postgresSessions(): Promise<readonly object[]> {
-    return this.#parts.gateway.sessionList.list();
+    return this.#parts.gateway.clusterSessions.list();
   }
 
   postgresTerminate(filter: SessionFilter): Promise<readonly object[]> {
-    return this.#parts.gateway.sessionList.terminate(filter);
+    return this.#parts.gateway.clusterSessions.terminate(filter);
   }
 
   postgresGroup(group = FIRST_GROUP): SqlGroupAdmin {

@@ -28,7 +28,7 @@ import type { NodeApi, NodeOptions } from './node-api.ts';
 import { assembleNode, type LifeCallbacks, type NodeParts } from './node-parts.ts';
 import { checkOlderFolder } from './older-folder.ts';
 import { makeRoomToStart } from './open-store.ts';
-import { ownAddresses, warnOfOtherFamily } from './own-name.ts';
+import { ownAddress, warnOfOtherFamily } from './own-name.ts';
 import { untilServing } from './postgres-groups.ts';
 import { closeToOthers } from './private-folder.ts';
 
@@ -205,7 +205,7 @@ export class NodeLife implements Life, NodeApi {
   async #listen(): Promise<void> {
     const { liveness, audit, loopDelay, diskUsage, clock, doors, certificates, cluster } = this.#parts;
     const { ports, dataFolder, zone } = this.#options;
-    liveness.addresses = await ownAddresses(this.#options.host, this.#log, () => this.#stopped);
+    liveness.address = await ownAddress(this.#options.host, this.#log, () => this.#stopped);
     void warnOfOtherFamily(this.#options.host, addressOf(this.#options), this.#log);
     if (this.#stopped) throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
     await checkOlderFolder(this.#options);

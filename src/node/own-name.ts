@@ -9,17 +9,14 @@ const TIMEOUT_MS = 60_000;
 const RETRY_MS = 500;
 
 /**
- * The address on which TCP will listen. If that is of IPv6, the name's IPv4 address follows, to which releases before 0.4 send
- * their heartbeats. Empty when the time is up or the node is stopped: listening then says what is wrong.
+ * The address on which TCP will listen. Undefined when the time is up or the node is stopped: listening then says what is wrong.
  */
-export async function ownAddresses(host: string, logger: Logger, isStopped: () => boolean): Promise<string[]> {
-  if (isIP(host) !== 0) return [host];
+export async function ownAddress(host: string, logger: Logger, isStopped: () => boolean): Promise<string | undefined> {
+  if (isIP(host) !== 0) return host;
   const end_ms = performance.now() + TIMEOUT_MS;
   for (let attempt = 0; performance.now() < end_ms && !isStopped(); attempt++) {
-    const all = await addressesOf(host);
-    const [first] = all;
-    if (first !== undefined && (await isOfThisMachine(first)))
-      return [...new Set([first, all.find(({ family }) => family === 4) ?? first])].map(({ address }) => address);
+    const [first] = await addressesOf(host);
+    if (first !== undefined && (await isOfThisMachine(first))) return first.address;
     if (attempt === 0) {
       const problem =
         first === undefined ? 'does not resolve yet' : `is ${first.address}, which this machine does not have`;
@@ -27,7 +24,7 @@ export async function ownAddresses(host: string, logger: Logger, isStopped: () =
     }
     await sleep(RETRY_MS);
   }
-  return [];
+  return undefined;
 }
 
 /** Only a warning: the announced address may be that of a proxy. */

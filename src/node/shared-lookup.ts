@@ -26,13 +26,9 @@ export function shareLookups(ask: LookupFunction): LookupFunction {
   };
 }
 
-/** What each name stood for when it was last found. */
-const found = new Map<string, readonly LookupAddress[]>();
-
 export const sharedLookup = shareLookups((name, options, callback) =>
   lookup(name, { ...options, all: true }, (error, all) => {
     if (error !== null) return callback(error, []);
-    found.set(name, all);
     const [{ address, family }] = all as [LookupAddress];
     return options.all ? callback(null, all) : callback(null, address, family);
   }),
@@ -48,9 +44,4 @@ export async function addressOfName(name: string, listenHost: string): Promise<s
   const all = await addressesOf(name);
   const alike = all.find(({ family }) => family === (listenHost === '::' ? 0 : isIP(listenHost)));
   return (alike ?? all[0])?.address ?? null;
-}
-
-/** As of the last connection to that name. */
-export function knownIPv4Of(name: string): string | undefined {
-  return found.get(name)?.find(({ family }) => family === 4)?.address;
 }

@@ -17,11 +17,10 @@ import {
 import { type EngineHandle, LivenessMain } from '../cluster/liveness/main.ts';
 import type { LivenessMemory } from '../cluster/liveness/memory.ts';
 import type { FromLivenessWorker, LivenessWorkerData, ToLivenessWorker } from '../cluster/liveness/messages.ts';
-import { knownIPv4Of } from './shared-lookup.ts';
 
 export class WorkerLiveness extends LivenessMain {
   /** What the host to listen on stands for, if it is a name; to be set before `start`. */
-  addresses: readonly string[] = [];
+  address: string | undefined;
   /** The system refuses datagrams for that address with that code, or takes them again: then it is empty. */
   onSendError: (address: string, code: string) => void = () => undefined;
   readonly #loss: Float64Array;
@@ -38,9 +37,8 @@ export class WorkerLiveness extends LivenessMain {
   }
 
   override setPeers(peers: readonly LivenessPeer[], seal?: Seal): void {
-    const withSecond = peers.map((peer) => ({ ...peer, secondHost: peer.ipv4Name && knownIPv4Of(peer.ipv4Name) }));
-    this.#applyDelays(withSecond);
-    super.setPeers(withSecond, seal);
+    this.#applyDelays(peers);
+    super.setPeers(peers, seal);
   }
 
   /** Fault injection: datagrams to the node leave so much later. */
@@ -50,10 +48,10 @@ export class WorkerLiveness extends LivenessMain {
   }
 
   #applyDelays(peers: readonly LivenessPeer[]): void {
-    for (const { node, host, secondHost = host, port } of peers) {
+    for (const { node, host, port } of peers) {
       const delay_ms = this.#delays_ms.get(node);
       if (delay_ms === undefined) continue;
-      for (const each of [host, secondHost]) this.#delays?.set(LinkDelays.keyOf(each, port), delay_ms);
+      this.#delays?.set(LinkDelays.keyOf(host, port), delay_ms);
     }
   }
 
@@ -64,7 +62,7 @@ export class WorkerLiveness extends LivenessMain {
 }
 
 function startWorker(
-  owner: Pick<WorkerLiveness, 'addresses' | 'onSendError'>,
+  owner: Pick<WorkerLiveness, 'address' | 'onSendError'>,
   faults: Pick<LivenessWorkerData, 'loss' | 'delays'>,
   memory: LivenessMemory,
   start: LivenessStart,
@@ -76,7 +74,7 @@ function startWorker(
     // From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of.
     const extension = extname(fileURLToPath(import.meta.url)) === '.ts' ? '.ts' : '.js';
     const file = new URL(`../cluster/liveness/worker${extension}`, import.meta.url);
-    const data: LivenessWorkerData = { memory: memory.shared, addresses: owner.addresses, start, options, ...faults };
+    const data: LivenessWorkerData = { memory: memory.shared, address: owner.address, start, options, ...faults };
     const worker = new Worker(file, { workerData: data, name: 'liveness', execArgv: [] });
     const post = (message: ToLivenessWorker): void => worker.postMessage(message);
     let stats: LivenessStats = emptyLivenessStats;

@@ -8,7 +8,10 @@ type Settings = Readonly<Record<string, string>>;
 /** To PostgreSQL, and so to older releases, it is a placeholder without effect. */
 export const DEFAULTS_MARK = 'folkmoot.defaults';
 
-/** The stored settings with which a cluster of version 6 begins. */
+/** A cluster that was formed at an earlier cluster version keeps the defaults that it had. */
+export const NEW_DEFAULTS_SINCE = 6;
+
+/** The stored settings with which a new cluster begins. */
 export const NEW_DEFAULTS: Settings = { [DEFAULTS_MARK]: '6' };
 
 /** What the mark stands for. Migration tools hold their lock in a transaction that is idle for as long as they work. */

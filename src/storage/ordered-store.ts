@@ -10,7 +10,7 @@ import type { ColdReads } from './cold-reads.ts';
  */
 export type ByteKey = string;
 
-/** Releases 0.1 to 0.4 keep their keys in LMDB, which takes no longer ones, and a cluster may hold such nodes or go back to them. */
+/** Once the limit of LMDB. The stored forms of long keys are derived from it, so it cannot change. */
 export const KEY_BYTES_MAX = 1_900;
 
 /** The key becomes source[from, to), or is deleted when `source` is null. */

@@ -38,10 +38,6 @@ export interface TabletHostOptions {
   readonly needsAllVotes?: boolean;
   readonly tick_ms: number;
   readonly snapshotPace?: SnapshotPace | undefined;
-  /** Whether all nodes understand the request for a snapshot of a limited size (snapshots/fit.ts). */
-  readonly mayLimitSnapshots: () => boolean;
-  /** Whether all nodes take snapshots as slices. */
-  readonly maySendSlices: () => boolean;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Followers of this tablet are waited for, so that they hear of a commit at once and not with the next entries. */

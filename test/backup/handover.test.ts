@@ -32,7 +32,6 @@ async function begin() {
     cluster: link,
     name: 'test',
     tablets: link.tablets,
-    takesSlices: () => true,
     findTablets: () => link.refresh().then(() => link.tablets),
     positions: [],
     write: async (records) => {

@@ -44,7 +44,7 @@ test.skipIf(!hasPostgres)(`a cancelled commit on the read port counts as load no
   client.send(ask("SELECT pg_logical_emit_message(true, 'test', '')"));
   const waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query ~ '''test'''";
   await expect.poll(() => primary.sql(waiting)).toBe('1');
-  door.cancel(client.processId, client.key);
+  door.clusterSessions.cancel(client.processId, client.key);
   expect((await client.ended()).map(describe)).toContain('E08007 ');
   expect(ends.mock.calls).toEqual(begins.mock.calls);
 });

@@ -387,7 +387,7 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
       ask.call(this, node, sql.includes('SyncRep') ? 'SELECT 1 / 0' : sql, done);
     });
     onTestFinished(() => broken.mockRestore());
-    door.signal((client as unknown as { processID: number }).processID, 'cancel', 'postgres');
+    door.clusterSessions.signal((client as unknown as { processID: number }).processID, 'cancel', 'postgres');
     expect(await outcome).toBe('08007');
   });
 

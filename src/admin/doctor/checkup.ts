@@ -41,11 +41,11 @@ export interface PostgresCheckup {
   }[];
   /** The databases whose event trigger for subscriptions is disabled. */
   readonly unguarded: readonly string[];
-  /** The databases whose text search knows only ASCII, although their locale is C.UTF-8. Left out before 0.5. */
+  /** The databases whose text search knows only ASCII, although their locale is C.UTF-8. */
   readonly asciiOnly?: readonly string[];
   /** pg_cron is installed, and the primary has no process for it. */
   readonly isCronStopped: boolean;
-  /** On the primary. Left out before 0.6. */
+  /** On the primary. */
   readonly blocking?: readonly BlockingTransaction[];
   /** The databases and servers that did not answer in time. */
   readonly unchecked: readonly string[];
@@ -76,9 +76,8 @@ export interface NodeVitals {
   readonly certificateExpires_ms: number | null;
   /** Redis and CQL requests that it has executed as a leader lately, and the slot that had most of them. */
   readonly load: { readonly requests: number; readonly topSlot: Slot; readonly topRequests: number };
-  /** To nodes that it reaches over TCP. Left out before 0.4. */
+  /** To nodes that it reaches over TCP. */
   readonly unsentHeartbeats?: readonly UnsentHeartbeat[] | undefined;
-  /** Left out before 0.5. */
   readonly setup?: NodeSetup | undefined;
 }
 
@@ -92,11 +91,11 @@ export interface NodeSetup {
   readonly requiresPeerTls: boolean;
   /** Those of its machine, at the admin port. */
   readonly trustsAllAccounts: boolean;
-  /** It has an authority for the certificates of clients. Left out before 0.6. */
+  /** It has an authority for the certificates of clients. */
   readonly asksForCertificates?: boolean | undefined;
   /** Null if nobody has read its metrics since its start. */
   readonly sinceScrape_ms: number | null;
-  /** Its store cannot read from the disk in the background. Left out before 0.6. */
+  /** Its store cannot read from the disk in the background. */
   readonly blocksOnReads?: boolean | undefined;
 }
 
@@ -207,6 +206,6 @@ export interface ChecklistPoint extends Pick<Finding, 'problem' | 'effect' | 'cu
 export interface DoctorReport {
   /** The most severe first. */
   readonly findings: readonly Finding[];
-  /** The points of the production checklist that are not met. Left out for ordinary users, and before 0.5. */
+  /** The points of the production checklist that are not met. Left out for ordinary users. */
   readonly checklist?: readonly ChecklistPoint[];
 }

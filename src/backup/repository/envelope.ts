@@ -15,7 +15,6 @@ import { createCipheriv, createDecipheriv, createHash, randomBytes, scryptSync }
 import { promisify } from 'node:util';
 import { brotliCompress, brotliDecompress, constants } from 'node:zlib';
 import { FolkmootError } from '../../base/errors.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
 
 /** A file has the lowest format that can hold it, so that earlier releases read what they can. */
 export const FIRST_FORMAT = 1;
@@ -113,9 +112,11 @@ function computeChecksum(name: string, file: Buffer): string {
   return createHash('sha256').update(name).update(file.subarray(0, -SUM_BYTES)).digest('hex');
 }
 
+const LAST_SEAL_FORMAT = 3;
+
 /** Backups began at cluster version 2, and versions 3 and 4 have formats of their own. From then on a restore reads the version. */
 export function sealFormat(clusterVersion: number): number {
-  return Math.max(FIRST_FORMAT, Math.min(clusterVersion, ClusterVersion.v0_4) - 1);
+  return Math.max(FIRST_FORMAT, Math.min(clusterVersion - 1, LAST_SEAL_FORMAT));
 }
 
 export function checkFormat(format: number, what: string): void {

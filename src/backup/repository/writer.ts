@@ -1,7 +1,6 @@
 /** What changes which moments a repository can restore: new seals, and the deletion of old chains. */
 import { FolkmootError } from '../../base/errors.ts';
 import { VERSION } from '../../base/package.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { ChainIndex } from './chain-index.ts';
 import { damaged, sealFormat } from './envelope.ts';
 import { chainName, type Files, sealName, sealRefOf } from './files.ts';
@@ -108,7 +107,7 @@ export class Writer implements RepositoryWriter {
   async commit({ parent, place = this.nextPlace(), ...content }: NewSeal): Promise<Seal> {
     await sideBySide<unknown>([this.#lease.check(), this.#checkParent(parent)]);
     if (parent === null) await this.#checkFull(content);
-    await this.#checkNotReplaced(content.clusterVersion ?? 0);
+    await this.#checkNotReplaced();
     const number = (parent?.number ?? 0) + 1;
     const time_ms = labelOf(Math.floor(content.time_ms), parent?.time_ms ?? 0);
     const seal: Seal = {
@@ -146,16 +145,10 @@ export class Writer implements RepositoryWriter {
       throw damaged(parent.name, 'is missing');
   }
 
-  /**
-   * Listing the ends of all chains is too dear for each one. It is done after a break in the lease, and ever more rarely for a seal that the
-   * writer before may still have had on its way. It finds only releases before 0.5, which get no moment from cluster version 5 on.
-   */
-  async #checkNotReplaced(clusterVersion: number): Promise<void> {
+  /** After a break in the lease, and ever more rarely for a seal that the writer before may still have had on its way. */
+  async #checkNotReplaced(): Promise<void> {
     const { breaks } = this.#lease;
-    if (breaks !== this.#breaksChecked || Number.isInteger(Math.log2(this.#commits + 1))) {
-      await this.#epoch.confirm();
-      if (clusterVersion < ClusterVersion.v0_5) await this.#epoch.checkIsLast(await this.#index.ends());
-    }
+    if (breaks !== this.#breaksChecked || Number.isInteger(Math.log2(this.#commits + 1))) await this.#epoch.confirm();
     this.#breaksChecked = breaks;
     this.#commits += 1;
   }

@@ -1,7 +1,6 @@
 /** Gathers what each command of `folkmoot standby` has to know, and lets cluster/standby/look-ahead.ts judge it. Nothing here changes a cluster. */
 import type { Obstacle } from '../../base/obstacles.ts';
 import type { Phase } from '../../cluster/catalog/standby-record.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { type ClusterFacts, lookAhead, primarySqlObstacles, wayBack } from '../../cluster/standby/look-ahead.ts';
 import type { SurveyRequest, TargetReport } from '../../cluster/standby/survey.ts';
 import { hasOwnData } from '../../cluster/standby/transitions.ts';
@@ -15,8 +14,6 @@ export interface SwitchOutlook {
   readonly obstacles: readonly Obstacle[];
   /** False where the old primary's own `--standby-of` is to count. */
   readonly isTargetNamed: boolean;
-  /** The primary has said what it would lose. */
-  readonly isSurveyed: boolean;
 }
 
 export async function beforePromotion(link: StandbyLink, phase: Phase, isRehearsal: boolean): Promise<Obstacle[]> {
@@ -48,13 +45,9 @@ export async function beforeSwitch(own: StandbyLink, other: StandbyLink, target:
     targets: { named: target, wait_ms },
     sql: { operation: 'switch', listsFiles: true, wait_ms },
   });
-  // Beside release 0.5 nothing shows where an option leads, so it counts as it does there.
-  const isTargetNamed =
-    standby.survey !== null && primary.survey !== null && wayBack(standby, primary) !== 'configured';
   return {
     obstacles: lookAhead({ step: 'switch', standby, primary }),
-    isTargetNamed,
-    isSurveyed: primary.survey !== null,
+    isTargetNamed: wayBack(standby, primary) !== 'configured',
   };
 }
 
@@ -74,12 +67,12 @@ export async function beforeFollowing(
     targets: { ownAge_ms: 0, named: target, wait_ms },
     ...(isPrimary && { sql: { operation: 'follow', listsFiles: false, wait_ms } }),
   });
-  const owner = cluster.survey?.nodes.find(({ named }) => named?.owner)?.named?.owner ?? null;
+  const owner = cluster.survey.nodes.find(({ named }) => named?.owner)?.named?.owner ?? null;
   return { obstacles: lookAhead({ step: 'follow', cluster }), owner, now_ms: cluster.now_ms };
 }
 
 async function factsOf(link: StandbyLink, request: SurveyRequest): Promise<ClusterFacts> {
   const survey = await link.survey(request);
-  const { record, note, now_ms, clusterVersion = ClusterVersion.v0_5 } = await link.state();
+  const { record, note, now_ms, clusterVersion } = await link.state();
   return { clusterId: link.clusterId, clusterVersion, now_ms, record, note, survey };
 }

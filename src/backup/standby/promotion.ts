@@ -1,7 +1,6 @@
 /** What `folkmoot standby` does to one cluster or two. Each function resumes when it is run again. */
 import { FolkmootError } from '../../base/errors.ts';
 import type { PromotionRequest, StandbyRecord } from '../../cluster/catalog/standby-record.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { standbyHealth } from '../../cluster/standby/standby-health.ts';
 import type { StandbyState } from '../../cluster/standby/standby-service.ts';
 import { isFollowing, nextGeneration, stillCopying, successorOf } from '../../cluster/standby/transitions.ts';
@@ -26,13 +25,6 @@ export async function checkPromotion(
   request: Omit<PromotionRequest, 'time_ms'>,
 ): Promise<StandbyState> {
   const first = await standby.state();
-  if (request.isAllOrNothing && (first.clusterVersion ?? 0) < ClusterVersion.v0_6) {
-    throw new FolkmootError(
-      'WRONG_VERSION',
-      'a promotion that stops where it cannot read the target needs cluster version 6; nothing was changed',
-      'Give --without-target, or upgrade all nodes of the standby and run "folkmoot upgrade finish" if the version is held.',
-    );
-  }
   if (first.record.phase === 'copying') throw stillCopying();
   if (first.record.phase === 'following') await standby.checkWhole();
   if (!request.marks && first.record.phase === 'following' && first.record.point !== null)

@@ -1,5 +1,3 @@
-/** A standby or its primary, as the follower and the commands drive it. Nothing here needs the target, and all of it may be repeated. */
-import { errnoOf } from '../../base/errors.ts';
 import { type Asker, NO_DATA } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord, Step } from '../../cluster/catalog/standby-record.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
@@ -36,14 +34,8 @@ export class StandbyLink {
     return this.#ask('standby-state', { isPeek: true } satisfies StateRequest);
   }
 
-  /** Null from a node of release 0.5. */
-  async survey(request: SurveyRequest): Promise<Survey | null> {
-    try {
-      return (await this.#cluster.ask<Survey>('standby-survey', request)).result;
-    } catch (error) {
-      if (errnoOf(error) === 'BAD_REQUEST') return null;
-      throw error;
-    }
+  async survey(request: SurveyRequest): Promise<Survey> {
+    return (await this.#cluster.ask<Survey>('standby-survey', request)).result;
   }
 
   /** Resolves with the record afterwards, also if the change did not apply to it. */

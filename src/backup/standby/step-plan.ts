@@ -1,7 +1,6 @@
 /** Which step a standby takes next. */
 import { FolkmootError } from '../../base/errors.ts';
 import type { Point } from '../../cluster/catalog/standby-record.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
 import { REPLACED_TEXT } from '../../cluster/standby/look-ahead.ts';
 import type { StandbyState } from '../../cluster/standby/standby-service.ts';
@@ -42,7 +41,7 @@ export async function findStep(
 
 /** Null: the standby's tablets cannot hold these restore points, so it needs a copy. Throws for those of a wrong cluster. */
 function planStep(state: StandbyState, ownId: string, { seals, isCopy }: Stretch): Begin | null {
-  const { record, sections: own, clusterVersion = ClusterVersion.v0_5 } = state;
+  const { record, sections: own, clusterVersion } = state;
   const last = seals.at(-1) as Seal;
   checkSource(last, ownId, record.primaryId);
   checkVersion(last, clusterVersion);
@@ -85,9 +84,12 @@ function checkSource({ clusterId }: Seal, ownId: string, primaryId = clusterId):
   }
 }
 
+/** The seals of older clusters lack what a standby needs. */
+const FOLLOWED_VERSION_MIN = 5;
+
 /** The standby's cluster version counts, and not its software's: while that is held, the release before must be able to read all that it stores. */
 function checkVersion({ clusterVersion = 0 }: Seal, ownVersion: number): void {
-  if (clusterVersion >= ClusterVersion.v0_5 && clusterVersion <= ownVersion) return;
+  if (clusterVersion >= FOLLOWED_VERSION_MIN && clusterVersion <= ownVersion) return;
   throw new FolkmootError(
     'WRONG_VERSION',
     `the backup is of cluster version ${clusterVersion || '3 or older'}, and this standby has version ${ownVersion}`,

@@ -1,5 +1,3 @@
-/** Which of `folkmoot backup [create] TARGET`, `list`, `verify`, `status` and `forget` is meant. */
-import { existsSync } from 'node:fs';
 import { openRepository } from '../../backup/repository/repository.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { CommandContext, ExitCode } from '../command.ts';
@@ -44,9 +42,7 @@ export async function runBackupCommand(context: CommandContext): Promise<ExitCod
 async function runWithOneWord(context: CommandContext): Promise<ExitCode> {
   const { argument } = context;
   if (argument === 'status') return showClusterStatus(context);
-  // Before 0.4, `create` could only be the name of a folder.
-  if (ACTIONS.has(argument) || argument === 'forget' || (argument === 'create' && !existsSync(argument)))
-    throw misunderstood(context);
+  if (ACTIONS.has(argument) || argument === 'forget' || argument === 'create') throw misunderstood(context);
   refuseMistypedBucket(argument);
   await confirmNewFolder(context);
   return create(context);

@@ -2,10 +2,9 @@
 import { healthFindings } from '../../admin/doctor/backup-findings.ts';
 import type { Repository } from '../../backup/repository/types.ts';
 import { count } from '../../base/count.ts';
-import { describeError, FolkmootError } from '../../base/errors.ts';
-import { type BackupHealth, backupHealth } from '../../cluster/backup/backup-health.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import type { BackupHealth } from '../../cluster/backup/backup-health.ts';
 import type { Asker } from '../../cluster/backup/messages.ts';
-import type { LastSeal } from '../../cluster/backup/records.ts';
 import type { SealName } from '../../cluster/backup/schedules.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { openLink } from './link.ts';
@@ -43,14 +42,7 @@ export async function showClusterStatus({ options, print }: CommandContext): Pro
 }
 
 export async function askHealth(cluster: Asker): Promise<{ health: BackupHealth; now_ms: number }> {
-  try {
-    return (await cluster.ask<{ health: BackupHealth; now_ms: number }>('health', null)).result;
-  } catch (error) {
-    if (describeError(error).code !== 'BAD_REQUEST') throw error;
-    // A node of 0.3.
-    const { result: lastSeal } = await cluster.ask<LastSeal | null>('last-seal', null);
-    return { health: backupHealth({ lastSeal, schedules: [] }, Date.now()), now_ms: Date.now() };
-  }
+  return (await cluster.ask<{ health: BackupHealth; now_ms: number }>('health', null)).result;
 }
 
 function fieldsOf({ chain, time_ms }: SealName, now_ms: number): { backup: string; time: string; age_s: number } {

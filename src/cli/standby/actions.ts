@@ -78,8 +78,8 @@ export async function switchClusters(context: CommandContext): Promise<ExitCode>
   const isHandedOver = hasHandedOver(other.record, standby.clusterId);
   if (!isHandedOver) await standby.checkWhole();
   // After the handover nothing can be saved any more, and only finishing brings the writes back.
-  const { obstacles, isTargetNamed, isSurveyed } = isHandedOver
-    ? { obstacles: [], isTargetNamed: true, isSurveyed: false }
+  const { obstacles, isTargetNamed } = isHandedOver
+    ? { obstacles: [], isTargetNamed: true }
     : await beforeSwitch(standby, primary, target);
   if (!mayGoOn(context, obstacles)) return ExitCode.ok;
   const passed = [...obstacles];
@@ -91,7 +91,7 @@ export async function switchClusters(context: CommandContext): Promise<ExitCode>
   };
   await confirm(options, `Stop the writes at ${options.primary}, and take them at ${options.host}?`);
   print(promotedLine(await switchOver(standby, primary, { isTargetNamed, checkAgain }, { sleep, report: print })));
-  const unforced = isSurveyed ? 'no write was lost' : 'the switch is finished';
+  const unforced = isHandedOver ? 'the switch is finished' : 'no write was lost';
   const outcome = passed.some(({ isBlocking }) => isBlocking) ? 'switched in spite of the warnings' : unforced;
   print(`${outcome}; the cluster at ${options.primary} is now a standby of ${target}`);
   return ExitCode.ok;

@@ -6,7 +6,6 @@ import type { Logger } from '../../base/log.ts';
 import type { OptionValues } from '../../base/options.ts';
 import type { Asker } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
-import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
 import type { FollowerNote } from '../../cluster/standby/standby-health.ts';
 import { hasOwnData } from '../../cluster/standby/transitions.ts';
@@ -24,8 +23,6 @@ export async function checkStandbyOptions(options: OptionValues): Promise<string
   const target = standbyTargetOf(options['standby-of']);
   const repository = await standbyRepositoryOptionsOf(target, options);
   await openTarget(repository);
-  if (options['hold-cluster-version'] < ClusterVersion.v0_5)
-    throw new FolkmootError('OPTION_INVALID', 'a standby needs cluster version 5', 'Leave --hold-cluster-version out.');
   const isSameServer = !target.startsWith('s3://') || repository.s3?.endpoint === options['s3-endpoint'];
   if (isSameServer && target === settingsOf(target, options).backupTo)
     throw new FolkmootError(

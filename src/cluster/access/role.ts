@@ -53,9 +53,9 @@ export interface Role {
   readonly passwordHashes?: PasswordHashes;
   /** From then on no password of it is right. Left out: never. */
   readonly validUntil_ms?: number;
-  /** From where it may log in, as `networkText` writes them. Left out: from anywhere. From cluster version 6 on. */
+  /** From where it may log in, as `networkText` writes them. Left out: from anywhere. */
   readonly networks?: readonly string[];
-  /** It logs in only with a certificate of that name. Left out: with a password. From cluster version 6 on. */
+  /** It logs in only with a certificate of that name. Left out: with a password. */
   readonly certificate?: { readonly name: string; readonly withPassword: boolean };
   /** The only door at which it logs in. Left out: all of them, and the admin port. Nodes of release 0.6 keep it, but let it in everywhere. */
   readonly door?: DoorName;

@@ -104,20 +104,6 @@ test('the nodes have the target of the one that runs the backup', async () => {
   expect(targets()).toEqual(['/by-hand', '/new']);
 });
 
-test('a seal of 0.3 counts for a schedule, and one of a single backup or another target does not', async () => {
-  const { catalog, seal, wait, state } = cluster();
-  await seal();
-  wait(600);
-  const last = { time_ms: catalog.now_ms, chain: 'b' };
-  const seals = [
-    last,
-    { ...last, schedule: SCHEDULE },
-    { ...last, schedule: null },
-    { ...last, schedule: { ...SCHEDULE, target: '/x' } },
-  ];
-  expect(seals.map((lastSeal) => state({ lastSeal, admitsOlder: true }))).toEqual(['ok', 'ok', 'failing', 'failing']);
-});
-
 test('seals on an old chain do not hide that full backups fail', async () => {
   const { catalog, seal, note, wait, health } = cluster();
   const daily = { ...SCHEDULE, fullEvery_ms: 86_400_000 };

@@ -16,8 +16,6 @@ export interface BackupRecords {
   /** Of any backup. */
   readonly lastSeal: LastSeal | null;
   readonly schedules: readonly ScheduleRecord[];
-  /** Nodes or commands of 0.3 may be making seals, and do not say for which target. */
-  readonly admitsOlder?: boolean;
   /** This node cannot confirm that its copy of the records is current. */
   readonly isCutOff?: boolean;
   readonly supersessions?: readonly Supersession[];
@@ -95,10 +93,8 @@ export function isInFuture(seal_ms: number | null, now_ms: number): boolean {
 }
 
 function scheduleHealth(record: ScheduleRecord, records: BackupRecords, now_ms: number): ScheduleHealth {
-  const { target, endpoint, runBy, every_ms, since_ms, copying_ms, damage } = record;
-  const unrecorded_ms = unrecordedSeal_ms(record, records);
-  const lastSeal_ms = unrecorded_ms ?? record.seal?.time_ms ?? null;
-  const failure = record.failure !== null && record.failure.time_ms > (unrecorded_ms ?? 0) ? record.failure : null;
+  const { target, endpoint, runBy, every_ms, since_ms, copying_ms, damage, failure } = record;
+  const lastSeal_ms = record.seal?.time_ms ?? null;
   const due_ms = lastSeal_ms === null ? since_ms : lastSeal_ms + every_ms;
   const stateOfSchedule = (): ScheduleHealth['state'] => {
     if (records.isCutOff) return 'unknown';
@@ -110,15 +106,7 @@ function scheduleHealth(record: ScheduleRecord, records: BackupRecords, now_ms: 
   };
   const state = stateOfSchedule();
   const { chainSince_ms = now_ms, fullEvery_ms = Number.POSITIVE_INFINITY } = record;
-  const isFullLate = state === 'ok' && unrecorded_ms === null && now_ms - chainSince_ms > 2 * fullEvery_ms;
+  const isFullLate = state === 'ok' && now_ms - chainSince_ms > 2 * fullEvery_ms;
   const oldFull_ms = isFullLate ? chainSince_ms : null;
   return { target, endpoint, runBy, every_ms, state, lastSeal_ms, due_ms, failure, damage, oldFull_ms };
-}
-
-/** A seal that may be this backup's, and has gone through a node or command that keeps no such records. */
-function unrecordedSeal_ms(record: ScheduleRecord, { lastSeal, admitsOlder }: BackupRecords): number | null {
-  if (!admitsOlder || lastSeal === null || lastSeal.time_ms <= (record.seal?.time_ms ?? record.since_ms)) return null;
-  const { schedule } = lastSeal;
-  const isOwn = schedule?.target === record.target && schedule.endpoint === record.endpoint;
-  return schedule === undefined || isOwn ? lastSeal.time_ms : null;
 }

@@ -5,7 +5,6 @@
 
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { standbyRecordOf } from '../catalog/standby-record.ts';
-import { ClusterVersion, clusterVersionOf } from '../cluster-version.ts';
 import { type BackupHealth, backupHealth } from './backup-health.ts';
 import { type Loader, serveLoading } from './loading.ts';
 import { LogKeeper } from './log-keeper.ts';
@@ -69,10 +68,9 @@ export class BackupService extends Requests {
     );
     const supersessions = supersessionsIn(records);
     const standby = standbyRecordOf(this.#catalog);
-    const admitsOlder = clusterVersionOf(this.node.view()) <= ClusterVersion.v0_3;
     const isCutOff = this.#catalog.lease.state === 'lost';
     return backupHealth(
-      { lastSeal: this.lastSeal ?? null, schedules, admitsOlder, isCutOff, supersessions, standby },
+      { lastSeal: this.lastSeal ?? null, schedules, isCutOff, supersessions, standby },
       this.node.clock.wall_ms(),
     );
   }

@@ -27,7 +27,7 @@ export interface RestorePlan {
   readonly version: string;
   /** Of keys: between which databases. After a SWAPDB its batches are others, and it begins anew. */
   readonly moves?: readonly object[];
-  /** Of a whole one: the cluster takes the backup's tablets, and their keys as they are. From cluster version 6. */
+  /** Of a whole one: the cluster takes the backup's tablets, and their keys as they are. */
   readonly isCopy?: true;
 }
 

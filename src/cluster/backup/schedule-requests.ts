@@ -1,4 +1,4 @@
-/** The requests that change and read what the catalog says about backups. A leader of 0.3 knows only `sealed`. */
+/** The requests that change and read what the catalog says about backups. */
 import type { Shape } from '../../base/shape.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { type CatalogRecords, type ClusterCatalog, UNFENCED } from '../catalog/catalog.ts';
@@ -22,7 +22,6 @@ import { isSupersessionNote, noteSupersession } from './supersession.ts';
 import { ledTablet, transact } from './transact.ts';
 
 export function serveSchedules(requests: Requests, catalog: ClusterCatalog): void {
-  // Not through the section's handler: that of 0.3 stores whatever it is sent as the last seal.
   const serveOnLeader = <Args>(
     name: string,
     shape: Shape<Args>,

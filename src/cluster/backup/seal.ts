@@ -11,7 +11,7 @@ import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { StandbyRecord } from '../catalog/standby-record.ts';
-import { ClusterVersion, clusterVersionOf, releaseOf } from '../cluster-version.ts';
+import { clusterVersionOf, releaseOf } from '../cluster-version.ts';
 import { delay } from '../metadata/group.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
@@ -34,14 +34,14 @@ export interface SealGuest {
   /** Runs before anything is held, and makes the round trips that `mark` will make. */
   prepare?(request: SealRequest): Promise<void>;
   /** Marks this instant under a unique name, and resolves with JSON that says where. Writes wait meanwhile. */
-  mark(name: string, request: SealRequest): Promise<unknown>;
+  mark(name: string): Promise<unknown>;
 }
 
 export interface Cut {
   readonly tablet: TabletId;
   readonly term: number;
   readonly index: number;
-  /** As its leader knew it, so nothing up to the cut has a newer format. Leaders before 0.4 leave it out. */
+  /** As its leader knew it, so nothing up to the cut has a newer format. */
   readonly clusterVersion?: number;
 }
 
@@ -61,7 +61,7 @@ export interface Standing {
   readonly generation: number;
   /** Its tablets and its SQL may be at different restore points of its primary, so it has no moments of its own. */
   readonly isStandby: boolean;
-  /** `StandbyRecord.steps`, which rises with each change of the role. Left out by release 0.5. */
+  /** `StandbyRecord.steps`, which rises with each change of the role. */
   readonly steps?: number;
 }
 
@@ -77,11 +77,11 @@ export function standbyRefusal(): FolkmootError {
 
 export interface SealRequest {
   readonly hold_ms: number;
-  /** The hold is shorter where round trips do not justify `hold_ms`. Nodes before 0.4 ignore it. */
+  /** The hold is shorter where round trips do not justify `hold_ms`. */
   readonly fitsRoundTrips?: boolean;
-  /** The command stores every group of PostgreSQL servers. Those before 0.3 store only the first. */
+  /** The command stores every group of PostgreSQL servers. A node of release 0.6 asks for this. */
   readonly knowsGroups?: boolean;
-  /** The newest cluster version that the command can mark a backup with. Those before 0.4 leave it out. */
+  /** The newest cluster version that the command can mark a backup with. */
   readonly knowsVersion?: number;
 }
 
@@ -91,7 +91,6 @@ export async function seal(requests: Requests, guest: SealGuest | null, request:
   const { clock } = requests.node;
   const step = <T>(what: string, work: Promise<T>): Promise<T> => inTime(clock, hold_ms + PATIENCE_MS, what, work);
   const name = `folkmoot-${requests.node.view().self}-${Math.floor(clock.wall_ms())}-${clock.monotonic_ms().toFixed(3)}`;
-  // Beside the arguments, where leaders before 0.4 ignore it.
   const data = Buffer.from(name);
   const holds = tabletsByLeader(requests).map(async ([node, tablets]) => {
     const { result } = await requests.ask<Cut[]>('hold', { tablets, hold_ms }, { node, data });
@@ -107,8 +106,7 @@ export async function seal(requests: Requests, guest: SealGuest | null, request:
     throw reason;
   };
   if (refusal !== undefined) return giveUp(refusal.reason);
-  const mark =
-    guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name, request)).catch(giveUp);
+  const mark = guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name)).catch(giveUp);
   const time_ms = Math.ceil(clock.wall_ms());
   const releases = held.map(({ node, cuts }) => requests.ask<number>('release', cuts, { node, data }));
   const pauses = await step('confirming the restore point', Promise.all(releases));
@@ -123,7 +121,7 @@ async function prepare(requests: Requests, guest: SealGuest | null, request: Sea
   const began_ms = clock.monotonic_ms();
   await guest?.prepare?.(request);
   if (!request.fitsRoundTrips) return request.hold_ms;
-  // Nodes of all releases answer this one from memory.
+  // Nodes answer this one from memory.
   const answers = tabletsByLeader(requests).map(([node]) => requests.ask('last-seal', null, { node }));
   await inTime(clock, PATIENCE_MS, 'reaching the leaders', Promise.all(answers));
   const fitted_ms = Math.ceil(FITTED_HOLD.roundTrips * (clock.monotonic_ms() - began_ms));
@@ -136,7 +134,7 @@ export function versionOfCuts(cuts: readonly Cut[]): number {
 }
 
 /** It would store the data as that of its own release, whose restore would then misread it. */
-function refuseOlderCommand({ knowsVersion = ClusterVersion.v0_3 }: SealRequest, version: number): void {
+function refuseOlderCommand({ knowsVersion = 0 }: SealRequest, version: number): void {
   if (version <= knowsVersion) return;
   throw new FolkmootError(
     'WRONG_VERSION',
@@ -161,7 +159,7 @@ function tooShort(): FolkmootError {
 }
 
 interface Hold {
-  /** The name of its seal; empty from nodes before 0.4. */
+  /** The name of its seal. */
   readonly name: string;
   readonly tablets: readonly Tablet[];
   readonly timer: Timer;

@@ -1,4 +1,4 @@
-/** What a backup tells its cluster when it finds that a standby has been promoted in that cluster's place. From cluster version 5. */
+/** What a backup tells its cluster when it finds that a standby has been promoted in that cluster's place. */
 import { count, flag, optional, recordOf, type Shape, text } from '../../base/shape.ts';
 import type { CatalogRecords } from '../catalog/catalog.ts';
 import type { StandbyRecord } from '../catalog/standby-record.ts';
@@ -21,7 +21,7 @@ export type Supersession = TargetName & PromotionMark;
 export interface SupersessionNote extends TargetName {
   /** Left out when the target has none that stops this cluster's backups. */
   readonly mark?: PromotionMark | undefined;
-  /** `Standing.steps` before the backup looked into the target. Left out by release 0.5. */
+  /** `Standing.steps` before the backup looked into the target. */
   readonly steps?: number | undefined;
 }
 

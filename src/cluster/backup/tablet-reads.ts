@@ -29,8 +29,8 @@ export interface BaseRequest {
   readonly from: ByteKey;
   /** How far the stream has the log. An older state would undo those entries. */
   readonly index: number;
-  /** Said only from cluster version 6 on. */
-  readonly takesSlices?: boolean;
+  /** A node of release 0.6 sends slices only if it is told so. */
+  readonly takesSlices: true;
 }
 
 export interface BaseResult {
@@ -49,7 +49,7 @@ export interface LogRequest {
 export type LogResult = {
   readonly last: Cut;
   readonly hasMore: boolean;
-  /** The log has ended, and was not asked for `through` an index. Nodes and commands before 0.4 know nothing of it. */
+  /** The log has ended, and was not asked for `through` an index. */
   readonly handover?: Handover;
 } | null;
 
@@ -145,7 +145,7 @@ async function readBase(node: BackupNode, request: BaseRequest): Promise<Answer<
   const { raft, appliedTerm, overlay } = replicaAt(node, tablet, index);
   const start = { tablet, index: raft.appliedIndex, term: appliedTerm };
   // Readers go through the metadata key by key in any case.
-  const isSliced = request.takesSlices === true && tablet !== METADATA_TABLET;
+  const isSliced = tablet !== METADATA_TABLET;
   const parts: Buffer[] = [];
   let next: ByteKey | null = String(from);
   for (let bytes = 0; next !== null && parts.length < PARTS_MAX && bytes < PARTS_MAX * SNAPSHOT_CHUNK_BYTES;) {

@@ -1,20 +1,36 @@
 /** What nodes say to each other about the catalog: small JSON documents, checked here. */
+import {
+  anyOf,
+  anything,
+  count,
+  flag,
+  oneOf,
+  optional,
+  parseAs,
+  recordOf,
+  type TypeOf,
+  text,
+} from '../../base/shape.ts';
 
-export type CatalogRequest =
+const request = anyOf(
   /** Has the leader carry out `request` with the section's handler. `isFenced`: it raises the catalog version. */
-  | { readonly type: 'change'; readonly section: string; readonly request: unknown; readonly isFenced?: boolean }
+  recordOf({ type: oneOf('change'), section: text, request: anything, isFenced: optional(flag) }),
   /** Asks the leader for the section's version now. */
-  | { readonly type: 'version'; readonly section: string }
+  recordOf({ type: oneOf('version'), section: text }),
   /** Is answered when the node has applied this version of the section. */
-  | { readonly type: 'await'; readonly section: string; readonly version: number };
+  recordOf({ type: oneOf('await'), section: text, version: count }),
+);
+export type CatalogRequest = TypeOf<typeof request>;
 
-export type CatalogReply =
-  | { readonly type: 'done'; readonly version: number; readonly reply: unknown }
+const reply = anyOf(
+  recordOf({ type: oneOf('done'), version: count, reply: anything }),
   /** Nothing was changed, and asking again would not help. */
-  | { readonly type: 'refused'; readonly text: string; readonly detail: unknown }
+  recordOf({ type: oneOf('refused'), text, detail: anything }),
   /** Nothing was changed: the node does not lead the metadata group. */
-  | { readonly type: 'again' }
-  | { readonly type: 'unknown'; readonly text: string };
+  recordOf({ type: oneOf('again') }),
+  recordOf({ type: oneOf('unknown'), text }),
+);
+export type CatalogReply = TypeOf<typeof reply>;
 
 export function encode(message: CatalogRequest | CatalogReply): Buffer {
   return Buffer.from(JSON.stringify(message), 'utf8');
@@ -22,36 +38,10 @@ export function encode(message: CatalogRequest | CatalogReply): Buffer {
 
 /** Null when the bytes are no request of this version. */
 export function decodeRequest(bytes: Buffer): CatalogRequest | null {
-  const value = parse(bytes);
-  if (value === null || typeof value['section'] !== 'string') return null;
-  if (value['type'] === 'change' || value['type'] === 'version') return value as unknown as CatalogRequest;
-  if (value['type'] === 'await' && Number.isSafeInteger(value['version'])) return value as unknown as CatalogRequest;
-  return null;
+  return parseAs(request, bytes) ?? null;
 }
 
 /** Null when the bytes are no reply of this version. */
 export function decodeReply(bytes: Buffer): CatalogReply | null {
-  const value = parse(bytes);
-  if (value === null) return null;
-  switch (value['type']) {
-    case 'done':
-      return Number.isSafeInteger(value['version']) ? (value as unknown as CatalogReply) : null;
-    case 'refused':
-    case 'unknown':
-      return typeof value['text'] === 'string' ? (value as unknown as CatalogReply) : null;
-    case 'again':
-      return { type: 'again' };
-    default:
-      return null;
-  }
-}
-
-function parse(bytes: Buffer): Record<string, unknown> | null {
-  try {
-    const value: unknown = JSON.parse(bytes.toString('utf8'));
-    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : null;
-  } catch {
-    // Not JSON: the caller refuses it.
-    return null;
-  }
+  return parseAs(reply, bytes) ?? null;
 }

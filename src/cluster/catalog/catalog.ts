@@ -11,7 +11,6 @@ import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { delay, type MetadataGroup, NotMetadataLeader, OutcomeUnknown } from '../metadata/group.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { OnReply } from '../transport/calls.ts';
@@ -285,7 +284,7 @@ export class ClusterCatalog implements Catalog {
       if (records.isChanged && isFollowedSection(section) && isReadOnlyIn(transaction))
         throw new CatalogRefusal(READ_ONLY_TEXT);
       const version = records.commit();
-      if ((this.#options.metadata.state.cluster?.version ?? 0) >= ClusterVersion.v0_5) records.noteChangedKeys();
+      records.noteChangedKeys();
       if (records.isFenced && version === records.nextVersion) raiseCatalogVersion(transaction);
       return { type: 'done', version, reply };
     });

@@ -1,6 +1,6 @@
 /**
  * What the catalog says about a cluster's part in a pair of regions (docs/internals/standby.md). A cluster without this record is a
- * primary of generation 0. From cluster version 5.
+ * primary of generation 0.
  */
 import type { Transaction } from '../../tablet/operation.ts';
 import type { Slot, SlotSpan } from '../view.ts';
@@ -64,7 +64,7 @@ export interface PromotionRequest {
   readonly catchesUp: boolean;
   /** The target is marked, which tells the old primary. */
   readonly marks: boolean;
-  /** It is withdrawn unless it can catch up. From cluster version 6. */
+  /** It is withdrawn unless it can catch up. */
   readonly isAllOrNothing?: boolean;
   /** With `isAllOrNothing`: it is withdrawn after seconds. A follower of release 0.6 ignores this, and waits for a minute. */
   readonly failsFast?: boolean;
@@ -109,11 +109,11 @@ export interface StandbyRecord {
   readonly primaryId?: string | undefined;
   /** From the request for a promotion until the next demotion. */
   readonly promotion?: PromotionRecord | undefined;
-  /** The last promotion that was withdrawn, by the time of its request. From cluster version 6. */
+  /** The last promotion that was withdrawn, by the time of its request. */
   readonly withdrawn?: Pick<PromotionRecord, 'time_ms' | 'shortfall'> | undefined;
   /** It has been promoted, and the target has yet to be marked. */
   readonly owesMark?: boolean | undefined;
-  /** Of `demoting` and `demoted`: no command has begun this, but the mark of a promotion. Release 0.5 ignores it. */
+  /** Of `demoting` and `demoted`: no command has begun this, but the mark of a promotion. */
   readonly isSelfDemoted?: boolean | undefined;
 }
 

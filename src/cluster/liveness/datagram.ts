@@ -12,7 +12,7 @@
  *   76 age of the running fdatasync in ms u32   76 zero u32
  *   80 seal 32 bytes: HMAC-SHA256 over the bytes before it with the key of the cluster; zero without one
  *
- * Version log: 1, first. The flags were zero before 0.3, and are not read there: such a node takes a busy peer for a stuck one.
+ * Version log: 1, first.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { LIVENESS_EPOCH_MAX } from './liveness.ts';

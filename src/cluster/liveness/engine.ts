@@ -107,7 +107,6 @@ export class LivenessEngine {
     const address = this.#addresses.get(node);
     if (address === undefined) return;
     this.#socket?.send(address.host, address.port, bytes);
-    if (address.secondHost !== undefined) this.#socket?.send(address.secondHost, address.port, bytes);
   }
 
   /** Looks at the promises when the first of them may have run out; most were extended by then, so this is a few times a second. */

@@ -59,10 +59,6 @@ export interface LivenessPeer {
   /** The incarnation that the transport has accepted; datagrams of others are ignored. 0 or left out: the newest. */
   readonly epoch?: number | undefined;
   readonly host: string;
-  /** Gets each datagram too. */
-  readonly secondHost?: string | undefined;
-  /** The name of a node of a release before 0.4, which takes datagrams at its IPv4 address even where TCP takes IPv6. */
-  readonly ipv4Name?: string | undefined;
   readonly port: number;
 }
 

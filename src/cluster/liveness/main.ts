@@ -124,9 +124,9 @@ export class LivenessMain implements Liveness {
     this.#seal = seal;
     if (this.#engine === null) return;
     const list: EnginePeer[] = [];
-    for (const { node, host, secondHost, port, epoch } of peers) {
+    for (const { node, host, port, epoch } of peers) {
       if (node === this.#self) continue;
-      list.push({ node, host, secondHost, port, epoch, slot: this.#wordsOf(node).slot });
+      list.push({ node, host, port, epoch, slot: this.#wordsOf(node).slot });
     }
     this.#engine.setPeers(list, seal);
   }

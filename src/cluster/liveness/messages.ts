@@ -8,7 +8,7 @@ import type { LivenessChange, LivenessOptions, LivenessStart, LivenessStats, Sea
 export interface LivenessWorkerData {
   readonly memory: SharedArrayBuffer;
   /** What `start.host` stands for, if it is a name. */
-  readonly addresses: readonly string[];
+  readonly address: string | undefined;
   readonly start: LivenessStart;
   readonly options: LivenessOptions;
   /** Fault injection, shared with the main thread: the share of arriving datagrams that is lost. */

@@ -9,45 +9,39 @@ import { AddressError } from '../../base/network.ts';
 import type { DatagramNetwork, DatagramSocket } from './liveness.ts';
 
 export interface UdpOptions {
-  /** What the host to listen on stands for, if it is a name. Only the first one has to be usable. */
-  readonly addresses: readonly string[];
+  /** What the host to listen on stands for, if it is a name. */
+  readonly address: string | undefined;
   /** Fault injection: the share of arriving datagrams that is lost. */
   readonly loss: Float64Array;
   /** The system has begun to refuse datagrams for `host` with that code, or takes them again: then it is empty. */
   readonly onSendError: (host: string, code: string) => void;
 }
 
-export function udpNetwork({ addresses, loss, onSendError }: UdpOptions): DatagramNetwork {
+export function udpNetwork({ address, loss, onSendError }: UdpOptions): DatagramNetwork {
   return {
     async bind(host, port, onDatagram) {
       const receive = (datagram: Buffer): void => {
         if (Math.random() >= (loss[0] as number)) onDatagram(datagram);
       };
-      const [first = host, ...others] = addresses;
-      const socket = await listen(first, port, receive);
-      const further = await Promise.allSettled(others.map((other) => listen(other, socket.address().port, receive)));
-      const sockets = further.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
-      return new UdpSocket([socket, ...sockets], onSendError);
+      return new UdpSocket(await listen(address ?? host, port, receive), onSendError);
     },
   };
 }
 
 class UdpSocket implements DatagramSocket {
   readonly port: number;
-  readonly #listening: readonly { readonly socket: Socket; readonly family: number; readonly isLoopback: boolean }[];
-  /** By family, for peers that no listening socket can reach. The system chooses their address, as it does for TCP. */
+  readonly #listening: { readonly socket: Socket; readonly family: number; readonly isLoopback: boolean };
+  /** By family, for peers that the listening socket cannot reach. The system chooses their address, as it does for TCP. */
   readonly #outgoing = new Map<number, Socket>();
   /** By host. */
   readonly #errors = new Map<string, string>();
   readonly #onSendError: UdpOptions['onSendError'];
   #isClosed = false;
 
-  constructor(sockets: readonly [Socket, ...Socket[]], onSendError: UdpOptions['onSendError']) {
-    this.port = sockets[0].address().port;
-    this.#listening = sockets.map((socket) => {
-      const { address } = socket.address();
-      return { socket, family: isIP(address), isLoopback: isLoopback(address) };
-    });
+  constructor(socket: Socket, onSendError: UdpOptions['onSendError']) {
+    const { address, port } = socket.address();
+    this.port = port;
+    this.#listening = { socket, family: isIP(address), isLoopback: isLoopback(address) };
     this.#onSendError = onSendError;
   }
 
@@ -55,15 +49,16 @@ class UdpSocket implements DatagramSocket {
     const family = isIP(host);
     // Still a name: TCP has not reached that peer.
     if (this.#isClosed || family === 0) return;
-    const own = this.#listening.find((each) => each.family === family && (!each.isLoopback || isLoopback(host)));
-    const socket = own?.socket ?? this.#outgoing.get(family) ?? this.#openOutgoing(family, host);
+    const own = this.#listening;
+    const reaches = own.family === family && (!own.isLoopback || isLoopback(host));
+    const socket = reaches ? own.socket : (this.#outgoing.get(family) ?? this.#openOutgoing(family, host));
     socket.send(bytes, port, host, (error) => this.#note(host, error));
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    for (const { socket } of this.#listening) socket.close();
+    this.#listening.socket.close();
     for (const socket of this.#outgoing.values()) socket.close();
   }
 

@@ -47,8 +47,8 @@ function run(): void {
   const port = parentPort;
   if (port === null) throw new Error('liveness-worker is started by WorkerLiveness');
   const post = (message: FromLivenessWorker): void => port.postMessage(message);
-  const { memory, start, options, addresses, loss, delays } = workerData as LivenessWorkerData;
-  const udp = udpNetwork({ addresses, loss, onSendError: (host, code) => post({ kind: 'unsent', host, code }) });
+  const { memory, start, options, address, loss, delays } = workerData as LivenessWorkerData;
+  const udp = udpNetwork({ address, loss, onSendError: (host, code) => post({ kind: 'unsent', host, code }) });
   const engine = new LivenessEngine({
     clock,
     datagrams: delays === undefined ? udp : delayedDatagrams(udp, new LinkDelays(delays)),

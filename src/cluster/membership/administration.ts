@@ -407,9 +407,7 @@ export class Administration {
   async #confirm({ tablet, replicas, confirmed }: ConfirmRequest): Promise<ClusterReply> {
     await this.#options.metadata.write((transaction, state) => {
       const record = tabletOf(state, tablet);
-      const isCurrent =
-        String(replicas) === String(record.replicas) &&
-        String(confirmed ?? record.confirmed) === String(record.confirmed);
+      const isCurrent = String(replicas) === String(record.replicas) && String(confirmed) === String(record.confirmed);
       if (isCurrent) putTablet(transaction, { ...record, confirmed: record.replicas });
     });
     return reply({});

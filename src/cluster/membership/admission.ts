@@ -8,7 +8,7 @@ import type { JoinRequest } from './cluster-messages.ts';
 /** The record that the process has already, or a new one. Throws with cause and cure to refuse it. */
 export function admit(state: Metadata, cluster: ClusterRecord, request: JoinRequest): NodeRecord {
   const { version = FIRST_VERSION } = cluster;
-  if ((request.version ?? FIRST_VERSION) < version) throw new Error(tooOldFor(version));
+  if (request.version < version) throw new Error(tooOldFor(version));
   const { token, redisId, name, host, zone, ports, announced, sibling } = request;
   const nodes = [...state.nodes.values()];
   const own = nodes.find((known) => known.token === token);

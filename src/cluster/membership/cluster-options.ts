@@ -102,4 +102,4 @@ export interface OpenedStorage {
 }
 
 /** What a node tells others about itself. The peer port may be 0 until it is bound. */
-export type Self = Omit<JoinRequest, 'type'>;
+export type Self = Omit<JoinRequest, 'type' | 'version'>;

@@ -21,7 +21,6 @@ export interface Membership {
   readonly clusterId: string;
   readonly node: NodeId;
   readonly seeds: readonly Seed[];
-  /** It decides which store the node makes. Left out by a metadata leader before 0.5. */
   readonly clusterVersion?: number;
   readonly firstAccess?: InitialAccess;
   /** The cluster refuses who does not know its secret. */

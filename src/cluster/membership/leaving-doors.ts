@@ -6,7 +6,6 @@ import { flag, recordOf } from '../../base/shape.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId } from '../view.ts';
 
-/** Release 0.3 answers that it cannot. Asking from version 3 on serves the clusters that are held at it. */
 const CLOSE_DOORS = { name: 'node.closeDoors', argument: recordOf({}), result: flag };
 /** For a node that is stuck. A sound one is bounded by its drain timeout, and the call to a dead one ends at once. */
 const CLOSE_TIMEOUT_MS = 60_000;

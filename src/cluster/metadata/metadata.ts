@@ -42,12 +42,12 @@ export interface ClusterRecord extends ZoneOrder {
   readonly replicationFactor: number;
   /**
    * True: the preferred zones have come from a backup or a primary. False: an operator has replaced such zones since, perhaps by none.
-   * From cluster version 6.
+   *
    */
   readonly inheritsZones?: boolean;
   /** As it was formed, or as the cluster was whose keys it has taken as they are. */
   readonly tabletCount: number;
-  /** As it was formed itself, if a restore has replaced `tabletCount`. From cluster version 6. */
+  /** As it was formed itself, if a restore has replaced `tabletCount`. */
   readonly ownTabletCount?: number;
   /** The `membershipVersion` at which an operator has last merged tablets: until it changes, their number is left alone. */
   readonly mergedByHandAt?: number;

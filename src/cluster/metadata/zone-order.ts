@@ -5,9 +5,9 @@ import { assert } from '../../base/assert.ts';
 export const PREFERRED_ZONES_MAX = 7;
 
 export interface ZoneOrder {
-  /** Where tablets are led and the primaries of PostgreSQL run. From cluster version 4. */
+  /** Where tablets are led and the primaries of PostgreSQL run. */
   readonly preferredZone?: string | undefined;
-  /** That zone and those that take its place, the best first. Left out unless they are several. From cluster version 6. */
+  /** That zone and those that take its place, the best first. Left out unless they are several. */
   readonly preferredZones?: readonly string[] | undefined;
 }
 

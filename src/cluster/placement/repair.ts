@@ -37,7 +37,6 @@ export function repair(draft: Draft, before: TabletRecord): void {
   const mended = isAtRest ? known : keepOne(draft, rebuild(draft, callOff(draft, known)));
   const tablet = complete(draft, mended, promised, wanted);
   if (tablet === known) return;
-  // A metadata leader of 0.3 adds a replica for each vacancy, and for each place that the factor has beyond those.
   const vacant = Math.max(0, promised - places({ ...tablet, vacant: 0 }));
   draft.change(before, vacant === (tablet.vacant ?? 0) ? tablet : { ...tablet, vacant });
 }

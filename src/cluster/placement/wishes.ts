@@ -5,7 +5,6 @@
 
 import { FolkmootError } from '../../base/errors.ts';
 import { LAST_RESORT } from '../../base/last-resort.ts';
-import { ClusterVersion, FIRST_VERSION } from '../cluster-version.ts';
 import { abridged, hasSiblingAmong, meantBy } from '../machines.ts';
 import { canDoWithout, membershipVersion, tabletOf } from '../metadata/membership-changes.ts';
 import { type Metadata, type TabletRecord, withNode, withTablets } from '../metadata/metadata.ts';
@@ -30,9 +29,13 @@ import { crowding, spread } from './spread.ts';
 import { explainWaits } from './waits.ts';
 
 export type Wish =
-  | { readonly type: 'removeNode'; readonly node: NodeId; readonly isForced?: boolean }
+  | { readonly type: 'removeNode'; readonly node: NodeId; readonly isForced?: boolean | undefined }
   | { readonly type: 'setReplicationFactor'; readonly factor: number }
-  | { readonly type: 'setPreferredZone'; readonly zone: string | null; readonly fallbacks?: readonly string[] }
+  | {
+      readonly type: 'setPreferredZone';
+      readonly zone: string | null;
+      readonly fallbacks?: readonly string[] | undefined;
+    }
   | HandPlacement
   /** For a merge: `tablet` is to be on the nodes of `like`. */
   | { readonly type: 'align'; readonly tablet: TabletId; readonly like: TabletId; readonly isByHand: boolean };
@@ -163,7 +166,7 @@ function withPreferredZones({ state, staying }: Draft, wished: readonly string[]
   const cluster = {
     ...state.cluster,
     ...zoneOrderOf(wished),
-    ...((state.cluster.version ?? FIRST_VERSION) >= ClusterVersion.v0_6 && { inheritsZones: false }),
+    inheritsZones: false,
   };
   return { ...withTablets(state, freed), cluster };
 }

@@ -5,7 +5,6 @@ import { threshold } from '../../base/thresholds.ts';
 import { NODE_TABLETS } from '../../tablet/flush/write-pace.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { TabletHost, type TabletHostOptions } from '../../tablet/tablet-host.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import type { ClusterOptions, OpenedStorage } from '../membership/cluster-options.ts';
 import type { CopyGuard } from '../membership/copy-guard.ts';
 import type { Identity } from '../membership/identity.ts';
@@ -75,8 +74,6 @@ export function makeHost(from: {
       metadata: from.metadata,
       isSound: from.isSound,
     }),
-    mayLimitSnapshots: () => (from.metadata().cluster?.version ?? 1) >= ClusterVersion.v0_4,
-    maySendSlices: () => (from.metadata().cluster?.version ?? 1) >= ClusterVersion.v0_6,
     support: options.liveness,
     workListener: options.liveness,
     rangesOf: from.rangesOf,

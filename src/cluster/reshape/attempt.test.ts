@@ -32,7 +32,6 @@ function split(preparation: number | Slow, isFull: (now_ms: number) => boolean):
 }
 
 test('a split is given up when a replica does not catch up', async () => {
-  await expect(split(Preparation.lagging, () => false)).rejects.toThrow('does not catch up');
   await expect(split({ slow: [1] }, () => false)).rejects.toThrow('db-1 is too slow');
 });
 

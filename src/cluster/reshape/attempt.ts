@@ -111,7 +111,7 @@ export class Attempt {
     }
   }
 
-  /** Without an answer, as from a leader before 0.4, the tablet is split in the middle. */
+  /** Without an answer, the tablet is split in the middle. */
   async #findCut(): Promise<void> {
     const { metadata, leaders, rpc } = this.#options;
     const [record] = this.#records(metadata.state) as [TabletRecord];

@@ -7,7 +7,7 @@
  * aborted. Successors inherit the key, and see that it is not about them.
  */
 import type { Clock } from '../../base/clock.ts';
-import { count, flag, listOf, optional, orNull, recordOf, type Shape, type TypeOf } from '../../base/shape.ts';
+import { anyOf, count, flag, listOf, optional, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import { Outcome } from '../../tablet/operation.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
@@ -27,7 +27,7 @@ export const PREPARE_WAIT_MS = 200;
 const POLL_MS = 1;
 const PREPARE_POLL_MS = 5;
 
-/** Coordinators before 0.4 leave `knowsSlow` out, and are not answered with `Slow`. */
+/** A leader of release 0.6 answers with `Slow` only if `knowsSlow` is set. */
 const request = recordOf({ tablet: count, attempt: count, at: orNull(count), knowsSlow: optional(flag) });
 type Request = TypeOf<typeof request>;
 
@@ -35,24 +35,20 @@ type Request = TypeOf<typeof request>;
 const slow = recordOf({ slow: listOf(count) });
 export type Slow = TypeOf<typeof slow>;
 
-function orSlow<T>(shape: Shape<T>): Shape<T | Slow> {
-  return (value): value is T | Slow => shape(value) || slow(value);
-}
-
-export const Preparation = { ready: 0, dividing: 1, lagging: 2 } as const;
+export const Preparation = { ready: 0, dividing: 1 } as const;
 
 /** The result is a `Preparation`. None: this node cannot carry the attempt out. */
 export const PREPARE = {
   name: 'reshape.prepare',
   argument: request,
-  result: orSlow(count),
+  result: anyOf(slow, count),
 };
 
 /** The result is an entry that all replicas have, after which no key changes. */
 export const FREEZE = {
   name: 'reshape.freeze',
   argument: request,
-  result: orSlow(recordOf({ index: count, term: count })),
+  result: anyOf(slow, recordOf({ index: count, term: count })),
 };
 
 export interface SourceLeadersOptions {
@@ -127,7 +123,7 @@ export class SourceLeaders {
     return record.attempt.term === tablet.raft.term ? { tablet, record } : undefined;
   }
 
-  async #prepare({ tablet: id, attempt, at, knowsSlow }: Request): Promise<number | Slow | null> {
+  async #prepare({ tablet: id, attempt, at }: Request): Promise<number | Slow | null> {
     const { clock, metadata, host } = this.#options;
     const end_ms = clock.monotonic_ms() + PREPARE_WAIT_MS;
     let isDivided = true;
@@ -148,7 +144,7 @@ export class SourceLeaders {
       return Preparation.ready;
     }
     if (!isDivided) return Preparation.dividing;
-    return knowsSlow ? { slow: behind.map(nodeOf) } : Preparation.lagging;
+    return { slow: behind.map(nodeOf) };
   }
 
   #divisionsOf(tablet: Tablet, record: TabletRecord, attempt: number, at: number | null): readonly Division[] {
@@ -161,7 +157,7 @@ export class SourceLeaders {
     return running.divisions;
   }
 
-  async #freeze({ tablet: id, attempt, at, knowsSlow }: Request): Promise<TypeOf<typeof FREEZE.result> | null> {
+  async #freeze({ tablet: id, attempt, at }: Request): Promise<TypeOf<typeof FREEZE.result> | null> {
     const { clock } = this.#options;
     const end_ms = clock.monotonic_ms() + FREEZE_TIMEOUT_MS;
     const source = this.#source(id, attempt);
@@ -181,7 +177,7 @@ export class SourceLeaders {
       if (this.#source(id, attempt) !== undefined) this.#mark(tablet, record, attempt, (ended) => (outcome = ended));
     });
     const tooLate = (): Slow | null =>
-      knowsSlow && this.#source(id, attempt) !== undefined ? { slow: lackingLastEntry(tablet).map(nodeOf) } : null;
+      this.#source(id, attempt) !== undefined ? { slow: lackingLastEntry(tablet).map(nodeOf) } : null;
     if (!(await until(() => outcome !== undefined))) return tooLate();
     if (outcome !== Outcome.done) return null;
     const { raft } = tablet;

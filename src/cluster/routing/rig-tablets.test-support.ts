@@ -134,8 +134,6 @@ export async function startHost(
     },
     silentUntil_ms: 0,
     tick_ms: 50,
-    mayLimitSnapshots: () => true,
-    maySendSlices: () => true,
     electionTicks: 3,
     heartbeatTicks: 10,
     isWaitedFor: () => false,

@@ -14,7 +14,7 @@ export interface StageRequest {
   readonly step: number;
   readonly round: number;
   readonly shares: readonly Share[];
-  /** The sections take the bases as files. From cluster version 6. */
+  /** The sections take the bases as files. */
   readonly takesFiles?: boolean;
 }
 

@@ -27,7 +27,7 @@ interface Cursor {
   readonly isGapOpen: boolean;
   /** The term in which the step began here. */
   readonly term: number;
-  /** A base that comes as files (base-loading.ts): the round in which it began, and where its keys go on. From cluster version 6. */
+  /** A base that comes as files (base-loading.ts): the round in which it began, and where its keys go on. */
   readonly base?: { readonly round: number; readonly next: ByteKey } | undefined;
 }
 

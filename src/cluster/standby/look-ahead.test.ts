@@ -64,10 +64,9 @@ test('a library stops a switch, unless the primary lacks it too', () => {
   expect(ofSwitch(facts('west', [{}], { lacking: [{ ...TRIGRAMS, kind: 'extension' }] }))).toMatch(/^warns/);
 });
 
-test('a primary whose SQL is silent, or whose version is lower, stops a switch; one of release 0.5 does not', () => {
+test('a primary whose SQL is silent, or whose version is lower, stops a switch', () => {
   expect(ofSwitch(WEST, facts('east', [{}], { isPartial: true }))).toMatch(/^refuses: .*did not tell/);
   expect(ofSwitch(WEST, { ...EAST, clusterVersion: 5 })).toMatch(/^refuses: .*version 5/);
-  expect(ofSwitch(WEST, { ...EAST, survey: null })).toBe('warns: the primary runs a release that cannot look ahead');
 });
 
 test("the old primary's own --standby-of counts only where it leads to the new primary's target", () => {

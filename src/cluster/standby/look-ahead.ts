@@ -11,7 +11,7 @@ import type { StoredNote } from './standby-health.ts';
 import type { LackingFile, NodeTargets, Survey, TargetReport } from './survey.ts';
 import { nextGeneration, successorOf } from './transitions.ts';
 
-/** How a follower says so, also one of release 0.5. */
+/** How a follower says so. */
 export const REPLACED_TEXT = "has been promoted in place of this standby's primary";
 /** Ten restore points of a backup with `--seal-every-ms=60000`. */
 const STALE_BACKUP_MS = 600_000;
@@ -22,8 +22,7 @@ export interface ClusterFacts {
   readonly now_ms: number;
   readonly record: StandbyRecord;
   readonly note: StoredNote | undefined;
-  /** Null for a cluster of release 0.5, which cannot make one. */
-  readonly survey: Survey | null;
+  readonly survey: Survey;
 }
 
 export type Ahead =
@@ -35,7 +34,7 @@ export type Ahead =
 export function lookAhead(ahead: Ahead): Obstacle[] {
   switch (ahead.step) {
     case 'doctor':
-      return [...ownTargetObstacles(ahead.standby), ...(ahead.standby.survey?.sql.obstacles ?? [])];
+      return [...ownTargetObstacles(ahead.standby), ...ahead.standby.survey.sql.obstacles];
     case 'promote':
       return promotionObstacles(ahead.standby, ahead.isRehearsal);
     case 'switch':
@@ -60,13 +59,13 @@ function promotionObstacles(standby: ClusterFacts, isRehearsal: boolean): Obstac
   }
   // An independent copy is no second primary, and a promotion that is under way has marked the target itself.
   if (!isRehearsal && successor === undefined && record.promotion === undefined) obstacles.push(...rivals(standby));
-  const harmless = [...ownTargetObstacles(standby), ...lackingFiles(survey?.sql.lacking ?? [])].map(asWarning);
-  return [...obstacles, ...harmless, ...(survey?.sql.obstacles ?? [])];
+  const harmless = [...ownTargetObstacles(standby), ...lackingFiles(survey.sql.lacking)].map(asWarning);
+  return [...obstacles, ...harmless, ...survey.sql.obstacles];
 }
 
 /** Another standby of the same primary that has been promoted. The follower's last word counts while the target is silent. */
 function rivals({ clusterId, record, note, survey }: ClusterFacts): Obstacle[] {
-  const mark = survey?.nodes
+  const mark = survey.nodes
     .map(({ followedMark }) => followedMark)
     .find((each) => each && each.generation > record.generation && each.clusterId !== clusterId);
   const said = note?.failure?.text.includes(REPLACED_TEXT) ? note.failure.text : undefined;
@@ -78,7 +77,7 @@ function rivals({ clusterId, record, note, survey }: ClusterFacts): Obstacle[] {
 
 /** Of a demoted primary. The target is asked, since the cluster's report of a mark outlasts its deletion. */
 function successors({ record, survey }: ClusterFacts): Obstacle[] {
-  const reports = survey?.nodes.map(({ own }) => own);
+  const reports = survey.nodes.map(({ own }) => own);
   const failure = reports?.find((own) => own?.failure)?.failure;
   if (reports?.length === 0 || (failure && !reports?.some((own) => own?.failure === null))) {
     const problem = 'the target may have the mark of another promotion, so two clusters might take writes';
@@ -102,15 +101,14 @@ function switchObstacles(standby: ClusterFacts, primary: ClusterFacts): Obstacle
   }
   // What the primary lacks too is no obstacle, since nothing gets worse.
   const isNew = ({ kind, name }: LackingFile): boolean =>
-    !primary.survey?.sql.lacking.some((file) => file.kind === kind && file.name === name);
-  obstacles.push(...lackingFiles(standby.survey?.sql.lacking.filter(isNew) ?? []), ...primarySqlObstacles(primary));
-  if (standby.survey?.sql.isPartial) obstacles.push(notChecked('which extensions it has', "the standby's SQL"));
-  return [...obstacles, ...unsurveyed(standby, 'the standby'), ...unsurveyed(primary, 'the primary')];
+    !primary.survey.sql.lacking.some((file) => file.kind === kind && file.name === name);
+  obstacles.push(...lackingFiles(standby.survey.sql.lacking.filter(isNew)), ...primarySqlObstacles(primary));
+  if (standby.survey.sql.isPartial) obstacles.push(notChecked('which extensions it has', "the standby's SQL"));
+  return [...obstacles, ...unsurveyed(standby), ...unsurveyed(primary)];
 }
 
 /** A switch asks this again once the primary is read-only. Unlike in `pg switchover` silence blocks, since the old data is replaced. */
 export function primarySqlObstacles({ survey }: Pick<ClusterFacts, 'survey'>): Obstacle[] {
-  if (survey === null) return [];
   const unknown = { ...notChecked('what the switch loses', "the primary's SQL"), isBlocking: true };
   return [...survey.sql.obstacles, ...(survey.sql.isPartial ? [unknown] : [])];
 }
@@ -136,8 +134,8 @@ function ownTargetObstacles({ clusterId, record, survey }: ClusterFacts): Obstac
  * leads to the same place, and only then.
  */
 export function wayBack(standby: ClusterFacts, primary: ClusterFacts): 'named' | 'configured' | 'none' | 'unknown' {
-  const tokens = standby.survey?.nodes.flatMap(({ own }) => own?.token ?? []) ?? [];
-  const nodes = primary.survey?.nodes ?? [];
+  const tokens = standby.survey.nodes.flatMap(({ own }) => own?.token ?? []);
+  const nodes = primary.survey.nodes;
   if (tokens.length === 0 || nodes.length === 0) return 'unknown';
   const isSame = (report: TargetReport | null): boolean => tokens.includes(report?.token ?? '');
   if (nodes.every(({ named }) => isSame(named))) return 'named';
@@ -149,7 +147,7 @@ function wayBackObstacles(standby: ClusterFacts, primary: ClusterFacts): Obstacl
     delay_ms === 0 ? null : warning(`the old primary will stay ${delay_ms / 1_000} s behind, by --standby-delay-ms`),
   );
   if (wayBack(standby, primary) !== 'none') return delays;
-  const tokens = standby.survey?.nodes.map(({ own }) => own?.token) ?? [];
+  const tokens = standby.survey.nodes.map(({ own }) => own?.token);
   const unreachable = byNodes(primary.survey, ({ named }) => {
     if (named === null || (named.token !== null && tokens.includes(named.token))) return null;
     const why = named.failure?.text ?? 'it does not find there what the standby has written';
@@ -164,8 +162,8 @@ function followObstacles(cluster: ClusterFacts): Obstacle[] {
   const ownTarget = ownTargetObstacles(cluster).map(asWarning);
   const followed = byNodes(survey, ({ named }) => named && followedTargetObstacle(cluster, named));
   // A cluster that has demoted itself is read-only, so nobody could disable a subscription, and following ends it.
-  const ofSql = (survey?.sql.obstacles ?? []).map((each) => (record.phase === 'primary' ? each : asWarning(each)));
-  return [...followed, ...ownTarget, ...ofSql, ...unsurveyed(cluster, 'the cluster')];
+  const ofSql = survey.sql.obstacles.map((each) => (record.phase === 'primary' ? each : asWarning(each)));
+  return [...followed, ...ownTarget, ...ofSql, ...unsurveyed(cluster)];
 }
 
 function followedTargetObstacle(
@@ -204,14 +202,12 @@ function lackingFiles(files: readonly LackingFile[]): Obstacle[] {
   });
 }
 
-function unsurveyed({ survey }: ClusterFacts, who: string): Obstacle[] {
-  if (survey === null) return [{ ...warning(`${who} runs a release that cannot look ahead`), isUnchecked: true }];
+function unsurveyed({ survey }: ClusterFacts): Obstacle[] {
   return survey.silent.length === 0 ? [] : [notChecked('whether it can use the targets', listed(survey.silent))];
 }
 
 /** Each problem once. It names the nodes unless all have it. */
-function byNodes(survey: Survey | null, problemOf: (node: NodeTargets) => Obstacle | null): Obstacle[] {
-  const nodes = survey?.nodes ?? [];
+function byNodes({ nodes }: Survey, problemOf: (node: NodeTargets) => Obstacle | null): Obstacle[] {
   const found = new Map<string, { obstacle: Obstacle; names: string[] }>();
   for (const node of nodes) {
     const obstacle = problemOf(node);

@@ -52,7 +52,7 @@ export interface FollowerNote {
   readonly progress: string;
   /** The target had nothing new at its last look, and no step has begun since. */
   readonly isIdle: boolean;
-  /** Of a follower that has not advanced for a while. Release 0.5 neither writes nor reads it. */
+  /** Of a follower that has not advanced for a while. */
   readonly wait?: Wait | undefined;
   readonly failure: Failure | null;
 }

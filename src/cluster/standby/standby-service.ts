@@ -19,7 +19,7 @@ import {
   type StandbyRecord,
   standbyRecordOf,
 } from '../catalog/standby-record.ts';
-import { ClusterVersion, clusterVersionOf } from '../cluster-version.ts';
+import { clusterVersionOf } from '../cluster-version.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { SlotRouter } from '../routing/slot-router.ts';
 import type { Slot } from '../view.ts';
@@ -41,12 +41,11 @@ export interface StandbyState {
   /** No entry of the metadata that has led to this state is later. */
   readonly metadataIndex: number;
   readonly now_ms: number;
-  /** Left out by release 0.5, which leads only at version 5. */
-  readonly clusterVersion?: number;
+  readonly clusterVersion: number;
 }
 
 export interface StateRequest {
-  /** It does not wait until all nodes have the record, so no step may rest on the answer. Release 0.5 ignores this. */
+  /** It does not wait until all nodes have the record, so no step may rest on the answer. */
   readonly isPeek: boolean;
 }
 
@@ -120,10 +119,6 @@ export class StandbyService {
 
   #transact<T>(work: (transaction: Transaction, record: StandbyRecord) => T): Promise<T> {
     const { node } = this.#requests;
-    if (clusterVersionOf(node.view()) < ClusterVersion.v0_5) {
-      const cure = 'Upgrade all its nodes, and run "folkmoot upgrade finish" if the version is held.';
-      throw new FolkmootError('WRONG_VERSION', 'a standby and its primary need cluster version 5', cure);
-    }
     return transact(ledTablet(node, METADATA_TABLET), (transaction) =>
       work(transaction, readStandbyRecord(transaction) ?? FIRST_PRIMARY),
     );

@@ -64,7 +64,7 @@ export interface SqlSurvey {
 
 export interface Survey {
   readonly nodes: readonly (NodeTargets & { readonly name: string })[];
-  /** Living nodes that have not answered, such as those of release 0.5. */
+  /** Living nodes that have not answered. */
   readonly silent: readonly string[];
   readonly sql: SqlSurvey;
 }

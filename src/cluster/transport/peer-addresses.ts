@@ -3,6 +3,7 @@
  * than the node's last start, and somebody else may have the address by now. So the places are tried in turn until the peer
  * itself answers at one.
  */
+import { count, parseJson, recordOf, type Shape, text, where } from '../../base/shape.ts';
 
 export interface HostPort {
   readonly host: string;
@@ -82,16 +83,13 @@ export function encodeAddress(place: HostPort | undefined): Buffer {
   return Buffer.from(place === undefined ? '' : JSON.stringify({ host: place.host, port: place.port }));
 }
 
-/** Null when nothing is said, as by nodes of 0.1.0, or nothing that could be an address. */
+const hostPort: Shape<HostPort> = recordOf({
+  host: where(text, ({ length }) => length > 0 && length <= HOST_LENGTH_MAX),
+  port: where(count, (port) => port > 0 && port < 65_536),
+});
+
+/** Null when nothing is said that could be an address. */
 export function decodeAddress(bytes: Buffer): HostPort | null {
-  if (bytes.length === 0 || bytes.length > 2 * HOST_LENGTH_MAX) return null;
-  try {
-    const { host, port } = JSON.parse(bytes.toString('utf8')) as Partial<HostPort>;
-    const isHost = typeof host === 'string' && host !== '' && host.length <= HOST_LENGTH_MAX;
-    return isHost && Number.isInteger(port) && Number(port) > 0 && Number(port) < 65_536
-      ? { host, port: Number(port) }
-      : null;
-  } catch {
-    return null;
-  }
+  const value = bytes.length <= 2 * HOST_LENGTH_MAX && parseJson(bytes);
+  return hostPort(value) ? { host: value.host, port: value.port } : null;
 }

@@ -13,7 +13,6 @@ import { assert } from '../../base/assert.ts';
 import { planFlush, type Timer } from '../../base/clock.ts';
 import type { Insertion } from '../../base/insertions.ts';
 import type { Connection, Listener } from '../../base/network.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import type { NodeId } from '../view.ts';
 import { Acceptor } from './acceptor.ts';
 import { BulkPacer, BulkReceiver, BulkSender } from './bulk.ts';
@@ -235,11 +234,8 @@ export class Transport {
   }
 
   /** As `peers`, for datagrams: a name is replaced by the address that it stood for when the peer was found. */
-  numericPeers(): (PeerAddress & { epoch: number; ipv4Name: string | undefined })[] {
-    return [...this.#links.values()].map(({ node, epoch, version, place, numericPlace }) => {
-      const mayDiffer = version < ClusterVersion.v0_4 && numericPlace.host.includes(':');
-      return { node, epoch, ...numericPlace, ipv4Name: mayDiffer ? place.host : undefined };
-    });
+  numericPeers(): (PeerAddress & { epoch: number })[] {
+    return [...this.#links.values()].map(({ node, epoch, numericPlace }) => ({ node, epoch, ...numericPlace }));
   }
 
   /** Where a peer is looked for at the moment. */

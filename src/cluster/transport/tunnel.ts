@@ -23,7 +23,7 @@ export interface TunnelRoute {
   readonly timeout_ms: number;
 }
 
-/** Tunnels by name. An `argument` needs cluster version 4. */
+/** Tunnels by name. */
 export interface Tunnels {
   /** A stream of bytes in both directions to whoever serves tunnels of this name on a node. */
   openTunnel(node: NodeId, name: string, argument?: string): Connection;

@@ -3,7 +3,6 @@
  * one to those who may be read.
  */
 
-import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Lobby } from '../../base/lobby.ts';
@@ -11,7 +10,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
-import { type Router, Service } from '../../cluster/view.ts';
+import type { Router } from '../../cluster/view.ts';
 import { MANAGED_SETTINGS, SHARED_SETTINGS } from '../../postgres-rules/settings.ts';
 import type { ClientMemory } from '../common/client-memory.ts';
 import type { Door, DoorState } from '../common/door.ts';
@@ -19,8 +18,9 @@ import type { DoorActivity, DoorTraffic } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { SlowStatements } from '../common/slow-statements.ts';
 import { ClientPause } from './client-pause.ts';
+import { ClusterSessions } from './cluster-sessions.ts';
 import { loginEnded, loginsTurnedOn, restoring, roleRemoved, tooManyClients } from './errors.ts';
-import { Ask, askOthers, type PeerReply } from './gateway-peers.ts';
+import { Ask, askOthers, serveGateways } from './gateway-peers.ts';
 import type { DatabaseGateway } from './groups/database-gateway.ts';
 import type { SharedGateway } from './groups/gateway-context.ts';
 import type { GroupGateway } from './groups/group-gateway.ts';
@@ -35,7 +35,6 @@ import type { ConsumerSession } from './replication/consumer-session.ts';
 import { RevocationNews } from './roles/revocation-news.ts';
 import { RoleSync } from './roles/role-keeper.ts';
 import { writeFirstNote } from './roles/role-notes.ts';
-import { superusersOf } from './roles/role-state.ts';
 import { RoleWatch } from './roles/role-watch.ts';
 import {
   FIRST_GROUP,
@@ -49,8 +48,6 @@ import { Login } from './session/login.ts';
 import type { LoginContext, SocketUpgrade } from './session/login-context.ts';
 import { PreparedStatements } from './session/prepared-statements.ts';
 import type { SessionSettings } from './session/settings.ts';
-import { type SessionFilter, SessionList } from './session-list.ts';
-import type { Signal } from './sql/statement-effects.ts';
 import { type GatewayStatistics, newStatistics } from './statistics.ts';
 
 export interface PostgresDoorOptions extends ListenOptions {
@@ -89,9 +86,6 @@ const QUIET_SWEEPS_MIN = 50;
 const QUIET_SWEEP_EVERY = 10;
 /** For superusers, when all other places are taken. */
 const RESERVED_CLIENTS = 3;
-/** Bits of a process id that tell the node, and those that tell the session on it. */
-const NODE_BITS = 11;
-const SESSION_BITS = 20;
 
 export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayControl {
   readonly name = 'postgres';
@@ -109,7 +103,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   readonly prepared: PreparedStatements;
   readonly directory: PostgresDirectory | null;
   readonly pause: ClientPause;
-  readonly sessionList: SessionList;
+  readonly clusterSessions: ClusterSessions;
   now_ms: number;
   isDraining = false;
   readonly #options: PostgresDoorOptions;
@@ -119,7 +113,6 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   readonly #users: RoleWatch;
   readonly #revocationNews: RevocationNews;
   readonly #quiescing = new Set<() => void>();
-  #sessionCount = randomBytes(4).readUInt32LE(0);
   readonly #ports: DoorPorts;
   #sweeping: Timer | undefined;
   #quietSweeps = 0;
@@ -147,9 +140,16 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     });
     this.#revocationNews = new RevocationNews(this, router);
     this.#users = new RoleWatch(options.access);
-    this.sessionList = new SessionList(this.#sessions, () => this.#consumers, router);
+    this.clusterSessions = new ClusterSessions({
+      router,
+      clock,
+      access: options.access,
+      sessions: this.#sessions,
+      logins: this.#logins,
+      consumers: () => this.#consumers,
+    });
     this.now_ms = clock.monotonic_ms();
-    router.serve(Service.postgresGateway, (_from, request, respond) => this.#answer(request, respond));
+    this.#serveGateways();
   }
 
   get first(): GroupGateway {
@@ -336,15 +336,6 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     return database.poolOf(kind, user, atStart);
   }
 
-  nextProcessId(): number {
-    const node = this.#options.router.view().self & ((1 << NODE_BITS) - 1);
-    for (;;) {
-      this.#sessionCount = (this.#sessionCount + 1) & ((1 << SESSION_BITS) - 1);
-      const processId = (node << SESSION_BITS) | this.#sessionCount;
-      if (processId !== 0 && !this.#sessions.has(processId)) return processId;
-    }
-  }
-
   isFull(isSuperuser: boolean): boolean {
     return this.#sessions.size >= this.#options.clients_max + (isSuperuser ? RESERVED_CLIENTS : 0);
   }
@@ -363,54 +354,8 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     this.#logins.delete(login);
   }
 
-  /** The session may be on another node: its process id says on which. */
-  cancel(processId: number, key: Buffer): void {
-    const { router } = this.#options;
-    if (this.#cancelHere(processId, key)) return;
-    const { nodes, self } = router.view();
-    const request = Buffer.alloc(5 + key.length);
-    request[0] = Ask.cancel;
-    request.writeInt32BE(processId, 1);
-    key.copy(request, 5);
-    for (const { id, alive } of nodes) {
-      if (isOfNode(processId, id) && alive && id !== self)
-        router.call(id, Service.postgresGateway, request, () => undefined);
-    }
-  }
-
-  #cancelHere(processId: number, key: Buffer): boolean {
-    const session = this.#sessions.get(processId);
-    if (session === undefined || session.key.length !== key.length || !timingSafeEqual(session.key, key)) return false;
-    session.cancel();
-    return true;
-  }
-
-  isClientId(processId: number): boolean {
-    return this.#options.router.view().nodes.some(({ id }) => isOfNode(processId, id));
-  }
-
-  signal(processId: number, signal: Signal, by: string, done?: (isSignalled: boolean) => void): void {
-    // Not now: the session may be the one whose answer is being passed on.
-    this.clock.after(0, () => {
-      if (this.#signalHere(processId, signal, by)) return done?.(true);
-      const answered = (replies: PeerReply[]): void => done?.(replies.some(({ text }) => text === 'true'));
-      const text = JSON.stringify([processId, signal, by]);
-      askOthers(this.#options.router, Ask.signal, text, answered, (node) => isOfNode(processId, node));
-    });
-  }
-
-  #signalHere(processId: number, signal: Signal, by: string): boolean {
-    const session = this.#sessions.get(processId);
-    if (session === undefined) return false;
-    if (by !== session.pool.user && !superusersOf(this.access.roles).has(by)) return false;
-    if (signal === 'cancel') session.cancel();
-    else session.terminate();
-    return true;
-  }
-
   revealClients(group: GroupId, database: string, asker: number, done: () => void): void {
-    const text = group === FIRST_GROUP ? database : `${database}\0${group}`;
-    const others = new Promise((resolve) => askOthers(this.#options.router, Ask.leave, text, resolve));
+    const others = new Promise((resolve) => askOthers(this.#options.router, Ask.leave, { database, group }, resolve));
     void Promise.all([this.#reveal(group, database, asker), others]).then(done);
   }
 
@@ -418,29 +363,6 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     const group = this.#groups.groups.get(id);
     group?.surveys.of(database).changed();
     await group?.databaseUse.reveal(database, asker);
-  }
-
-  countSessions(user: string, done: (count: number) => void): void {
-    this.#count(Ask.count, user, done);
-  }
-
-  countSessionsIn(database: string, done: (count: number) => void): void {
-    this.#count(Ask.countInDatabase, database, done);
-  }
-
-  #count(ask: Ask, name: string, done: (count: number) => void): void {
-    const here = this.#countHere(ask, name);
-    askOthers(this.#options.router, ask, name, (replies) =>
-      done(replies.reduce((sum, { text }) => sum + Number(text), here)),
-    );
-  }
-
-  #countHere(ask: Ask, name: string): number {
-    const field = ask === Ask.count ? 'user' : 'database';
-    let count = 0;
-    for (const session of this.#sessions.values()) if (session.pool[field] === name) count += 1;
-    for (const login of this.#logins) if (login.starting?.[field] === name) count += 1;
-    return count;
   }
 
   spareConnections(user: string): void {
@@ -454,7 +376,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
 
   renewConnections(): void {
     this.#renewHere();
-    askOthers(this.#options.router, Ask.renew, '');
+    askOthers(this.#options.router, Ask.renew, null);
   }
 
   #renewHere(): void {
@@ -496,52 +418,26 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
 
   // --- inside
 
-  /** What another gateway asks. */
-  #answer(request: Buffer, respond: (reply: Buffer) => void): void {
-    const [ask] = request;
-    const text = request.toString('utf8', 1);
-    const reply = (answer: unknown = ''): void => respond(Buffer.from(String(answer)));
-    switch (ask) {
-      case Ask.roles: {
-        const roles = this.#groups.groups.get(Number(text || FIRST_GROUP))?.roles;
-        if (roles === undefined) respond(Buffer.from([RoleSync.failed]));
-        else roles.look((result) => respond(Buffer.from([result])));
-        return;
-      }
-      case Ask.count:
-      case Ask.countInDatabase:
-        reply(this.#countHere(ask, text));
-        return;
-      case Ask.sessions:
-      case Ask.terminate:
-        reply(JSON.stringify(this.sessionList.answer(ask, JSON.parse(text) as SessionFilter)));
-        return;
-      case Ask.leave: {
-        const [database = '', group = FIRST_GROUP] = text.split('\0');
-        void this.#reveal(Number(group), database, 0).then(() => reply());
-        return;
-      }
-      case Ask.cancel:
-        if (request.length > 5) this.#cancelHere(request.readInt32BE(1), request.subarray(5));
-        break;
-      case Ask.signal:
-        reply(this.#signalHere(...(JSON.parse(text) as [number, Signal, string])));
-        return;
-      case Ask.spare:
-        this.#spareHere(text);
-        break;
-      case Ask.revoked:
-        this.#revokedBySql();
-        break;
-      case Ask.renew:
-        this.#renewHere();
-        break;
-      case Ask.functionsChanged:
-        this.#functionsChangedHere(text);
-        break;
-      default:
-    }
-    reply();
+  #serveGateways(): void {
+    const acknowledged =
+      <Argument>(work: (argument: Argument) => void) =>
+      (argument: Argument, reply: (result: null) => void): void => {
+        work(argument);
+        reply(null);
+      };
+    serveGateways(this.#options.router, {
+      ...this.clusterSessions.handlers,
+      roles: (group, reply) => {
+        const roles = this.#groups.groups.get(group)?.roles;
+        if (roles === undefined) reply(false);
+        else roles.look((result) => reply(result === RoleSync.done));
+      },
+      leave: ({ group, database }, reply) => void this.#reveal(group, database, 0).then(() => reply(null)),
+      spare: acknowledged((user) => this.#spareHere(user)),
+      revoked: acknowledged(() => this.#revokedBySql()),
+      renew: acknowledged(() => this.#renewHere()),
+      functionsChanged: acknowledged((database) => this.#functionsChangedHere(database)),
+    });
   }
 
   #accept(socket: Socket, kind: PoolKind): void {
@@ -607,8 +503,4 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     // The primary's gateway looks after roles and subscriptions for the clients of all nodes.
     if (this.first.routes.primary === this.#options.router.view().self) this.#quietSweeps = 0;
   }
-}
-
-function isOfNode(processId: number, node: number): boolean {
-  return (node & ((1 << NODE_BITS) - 1)) === processId >>> SESSION_BITS;
 }

@@ -7,7 +7,6 @@
  * what has got past them.
  */
 
-import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { Router } from '../../cluster/view.ts';
 import { SUBSCRIPTION_GUARD as GUARD } from '../../postgres-rules/names.ts';
 import type { PoolContext } from './pool/pool-context.ts';
@@ -51,7 +50,7 @@ const INSTALL = `SET session_replication_role = replica; SET lock_timeout = '200
   UPDATE pg_proc SET proacl = NULL WHERE oid = '${FUNCTION}'::regprocedure;
   ALTER EXTENSION plpgsql ADD FUNCTION ${FUNCTION};
 END $install$`;
-/** Gateways of release 0.3 make these functions, and call them in their clients' transactions. */
+/** Release 0.3 has left these functions in its databases, and so in its backups. */
 const DROP_OBSOLETE = [`pg_catalog.${GUARD}(text)`, `pg_catalog.${GUARD}_privileged()`]
   .map((signature) => `DO $$ BEGIN ${leaveExtension(signature)}; DROP FUNCTION IF EXISTS ${signature}; END $$`)
   .join('; ');
@@ -81,7 +80,6 @@ export class SubscriptionKeeper {
   #installing: Line | null = null;
   /** When the trigger is to be installed, by the database's oid; never, where it is known to be. */
   #installAt_ms = new Map<string, number>();
-  #dropsObsolete = false;
   #epoch = 0;
   #due_ms = 0;
 
@@ -97,10 +95,6 @@ export class SubscriptionKeeper {
     const isHere = !routes.view.isStandby && !routes.isHeld('primary') && routes.primary === this.#router.view().self;
     if (!isHere || this.#epoch !== routes.epoch) this.#reset();
     if (!isHere || this.#line.isAsking || now_ms < this.#due_ms) return;
-    if (!this.#dropsObsolete && hasVersion(this.#router.view(), ClusterVersion.v0_4)) {
-      this.#dropsObsolete = true;
-      this.#reset();
-    }
     this.#due_ms = now_ms + EVERY_MS;
     this.#line.ask(routes.primary, LOOK, (rows) => {
       if (rows === null) return;
@@ -124,7 +118,7 @@ export class SubscriptionKeeper {
     if (due === undefined || this.#installing !== null) return;
     const line = this.#host.questions.line({ database: due.name });
     this.#installing = line;
-    line.ask(this.#router.view().self, this.#dropsObsolete ? `${INSTALL}; ${DROP_OBSOLETE}` : INSTALL, (rows) => {
+    line.ask(this.#router.view().self, `${INSTALL}; ${DROP_OBSOLETE}`, (rows) => {
       line.close();
       this.#installing = null;
       if (!this.#installAt_ms.has(due.oid) || this.#epoch !== this.#host.routes.epoch) return;

@@ -17,7 +17,7 @@ import { FLOOR_VERSION } from '../../cluster/cluster-version.ts';
 import { type Identity, readIdentity } from '../../cluster/membership/identity.ts';
 import type { ExitStatus } from '../launch/child-node.ts';
 import type { ChildReport } from '../launch/supervision.ts';
-import { ownAddresses } from '../own-name.ts';
+import { ownAddress } from '../own-name.ts';
 import { RealDisk } from '../real-disk.ts';
 import { afterEnd, restartPause_ms, STEADY_RUN_MS } from './after-end.ts';
 import type { Answers, ProcessReport, SupervisorOrder, Topic } from './messages.ts';
@@ -73,7 +73,7 @@ export class Supervisor {
     const { options, wanted, stored } = this.#options;
     try {
       // A name may not resolve yet.
-      await ownAddresses(options.listen, this.#log, () => this.#isStopping);
+      await ownAddress(options.listen, this.#log, () => this.#isStopping);
       if (this.#isStopping) return;
       await this.#ports.listen(options.listen, { redisSingle: options['redis-single-port'], cql: options['cql-port'] });
       for (const number of stored) if (number <= wanted) this.#expected.add(number);

@@ -12,9 +12,9 @@ export interface SqlMark {
   readonly restorePoint: string;
   /** Tells one primary's time from any other's: no server is primary twice without a restart. */
   readonly reign: string;
-  /** Those that take connections at this moment. Since 0.3. */
+  /** Those that take connections at this moment. */
   readonly databases?: readonly string[];
-  /** Where its record ends. Since 0.5. */
+  /** Where its record ends. */
   readonly lsn?: string;
 }
 
@@ -107,7 +107,7 @@ export interface GroupsState {
   readonly isSplitting: boolean;
 }
 
-/** As `SqlCalls`, about all groups. Since 0.3. */
+/** As `SqlCalls`, about all groups. */
 export interface SqlGroupsCalls {
   'sql-groups': [object, GroupsState];
   /** Adds one, unless there are that many. */

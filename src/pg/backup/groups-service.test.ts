@@ -11,10 +11,7 @@ function serviceOf(...ids: number[]): GroupsService {
   return new GroupsService(backup, groups, { begin: () => undefined, end: () => true }, () => capture);
 }
 
-test('a command that knows one group gets no seal of several', async () => {
-  const old = { hold_ms: 1 };
-  expect(await serviceOf(1).mark('seal', old)).toEqual({});
-  await expect(serviceOf(1, 2).prepare(old)).rejects.toThrow('several groups');
-  await expect(serviceOf(1, 2).mark('seal', old)).rejects.toThrow('several groups');
-  expect(await serviceOf(1, 2).mark('seal', { ...old, knowsGroups: true })).toEqual({ others: { 2: {} } });
+test('a seal has the marks of all groups', async () => {
+  expect(await serviceOf(1).mark('seal')).toEqual({});
+  expect(await serviceOf(1, 2).mark('seal')).toEqual({ others: { 2: {} } });
 });

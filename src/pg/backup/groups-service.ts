@@ -1,5 +1,3 @@
-/** What backup and restore ask about all groups together: one moment for their marks, and the groups and names that a restore needs. */
-import { FolkmootError } from '../../base/errors.ts';
 import type { BackupService } from '../../cluster/backup/backup-service.ts';
 import { unavailable } from '../../cluster/backup/messages.ts';
 import type { SealRequest } from '../../cluster/backup/seal.ts';
@@ -63,15 +61,15 @@ export class GroupsService {
 
   /** Before the tablets hold for a seal. */
   async prepare(request: SealRequest): Promise<void> {
-    const groups = this.#groupsFor(request);
+    const { groups } = this.#state();
     await Promise.all(groups.map((id) => this.#captureOf(id).prepare()));
     if (request.fitsRoundTrips && this.#pausesClients(groups))
       await Promise.all(this.#liveNodes().map((node) => this.#backup.ask('last-seal', null, { node })));
   }
 
   /** While they hold. Null for a cluster without SQL. */
-  async mark(name: string, request: SealRequest): Promise<SqlMarks | null> {
-    const groups = this.#groupsFor(request);
+  async mark(name: string): Promise<SqlMarks | null> {
+    const { groups } = this.#state();
     const markAll = async (): Promise<SqlMarks | null> => {
       const [first = null, ...others] = await Promise.all(groups.map((id) => this.#captureOf(id).mark()));
       if (first === null || others.length === 0) return first;
@@ -95,13 +93,6 @@ export class GroupsService {
 
   #liveNodes(): NodeId[] {
     return this.#backup.node.view().nodes.flatMap(({ id, alive }) => (alive ? [id] : []));
-  }
-
-  #groupsFor({ knowsGroups }: SealRequest): readonly GroupId[] {
-    const { groups } = this.#state();
-    if (groups.length === 1 || knowsGroups) return groups;
-    const text = 'the cluster has several groups of PostgreSQL servers, and this command would back up only the first';
-    throw new FolkmootError('WRONG_VERSION', text, 'Run folkmoot backup of the version that the nodes have.');
   }
 
   #state(): GroupsState {

@@ -62,7 +62,7 @@ export function serveSqlBackups(
   for (const [name, handler] of Object.entries({ ...all.handlers, ...feed.handlers })) serve(name, handler);
   backup.guest = {
     prepare: (request) => all.prepare(request).catch(rethrow),
-    mark: (name, request) => all.mark(name, request).catch(rethrow),
+    mark: (name) => all.mark(name).catch(rethrow),
   };
   return async () => {
     for (const { capture } of services.values()) capture.stop();

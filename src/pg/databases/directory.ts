@@ -1,6 +1,6 @@
 /**
- * What the catalog says about several groups, in the section of the first one. All of it needs cluster version 3, and a
- * cluster that never adds a group has none of it.
+ * What the catalog says about several groups, in the section of the first one. A cluster
+ * that never adds a group has none of it.
  *
  *   group.N         the record of a further group (group/group-record.ts)
  *   database.NAME   which group has that database; the first one has those that are not listed
@@ -39,7 +39,7 @@ export interface Move {
   readonly voters: readonly Voter[];
   /** What each of them has to copy. */
   readonly bytes: number;
-  /** It waits for no transaction, and passes the obstacles that force can. A primary of release 0.3 ignores this. */
+  /** It waits for no transaction, and passes the obstacles that force can. */
   readonly isForced?: true;
   readonly phase: MovePhase;
   /** Goes up with every hold. */

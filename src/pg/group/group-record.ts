@@ -14,7 +14,7 @@
  *
  * Version log: 1, fixed voters. 2 adds `learners`, `change` and `revision`, all optional, so version 1 is read as it is.
  * 3 adds `readers`, `readersWanted`, `slots`, `lostSlots` and `choices`, likewise. 5 adds `slots` to pledges, `feed` and `lastBase`.
- * `ownSettings` is optional too, and release 0.5 keeps it without reading it.
+ * `ownSettings` is optional too.
  */
 import type { NodeId } from '../../cluster/view.ts';
 
@@ -68,7 +68,7 @@ export interface Pledge {
   readonly needsAll?: boolean;
   /** The last primary, which has not run since its clean shutdown, and so still has its unlogged tables. Release 0.6 ignores it. */
   readonly hasUnlogged?: boolean;
-  /** The logical slots of which it has a valid copy; left out when the group has none, and below cluster version 5. */
+  /** The logical slots of which it has a valid copy; left out when the group has none. */
   readonly slots?: readonly string[] | undefined;
 }
 

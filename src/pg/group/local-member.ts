@@ -4,7 +4,6 @@ import { mkdir } from 'node:fs/promises';
 import { join as joinPath } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
-import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { FeedPlace } from '../feed/feed-store.ts';
 import { refusesWrites } from '../feed/sql-point.ts';
@@ -138,10 +137,7 @@ export class LocalMember {
       witnesses: new WitnessWatch(link),
       holdsLease: (record) => lease.holds(record.epoch, link.othersOf(record), record.k),
       tell: (request) => {
-        if (request.type === 'pledge' && !hasVersion(cluster.view(), ClusterVersion.v0_5))
-          link.tell({ ...request, slots: undefined });
-        else if (request.type !== 'open' || (link.record?.epoch === request.epoch && parts.mayOpen()))
-          link.tell(request);
+        if (request.type !== 'open' || (link.record?.epoch === request.epoch && parts.mayOpen())) link.tell(request);
         // What it needs for that is done while the record changes and the standbys come. Sessions go by the record's version.
         const { epoch, version } = link.record ?? {};
         if (request.type === 'promoted' && request.epoch === epoch && request.version === version) parts.mayOpen();
@@ -249,7 +245,7 @@ export class LocalMember {
         await runner.checkpoint();
         return {};
       case 'prepare':
-        if ('version' in call) return answerOf(await this.#server.upgradeObstacle(call.version));
+        if (call.version !== undefined) return answerOf(await this.#server.upgradeObstacle(call.version));
         runner.prepare(call.epoch);
         return {};
       case 'try':

@@ -11,7 +11,6 @@ import { type Duplex, duplexPair } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
 import { connectDirectly } from '../../base/direct-socket.ts';
 import { STANDBY_SECTION } from '../../cluster/catalog/standby-record.ts';
-import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { ClusterView, NodeId } from '../../cluster/view.ts';
 import { freeSpace } from '../../storage/free-space.ts';
 import { FedMember } from '../feed/fed-member.ts';
@@ -326,7 +325,7 @@ export class PostgresGroup {
     // A node without a server leads nobody to one.
     if (call.type === 'demand') return { yes: this.#link.hasOwnServer === false };
     if (call.type === 'reinit') return answerOf('no PostgreSQL runs on the node');
-    if (call.type !== 'prepare' || !('version' in call)) return {};
+    if (call.type !== 'prepare' || call.version === undefined) return {};
     return answerOf((await this.#local?.server.upgradeObstacle(call.version)) ?? '');
   }
 
@@ -357,8 +356,7 @@ export class PostgresGroup {
     this.#lastView = view;
     const { record } = this;
     if (record === null) return this.#isOff && this.#link.gatewayNodes().length === 0;
-    // An older standby takes missing reports for silence.
-    if (!isSameView || record.phase !== 'serving' || !hasVersion(view, ClusterVersion.v0_4)) return false;
+    if (!isSameView || record.phase !== 'serving') return false;
     if (this.#member?.isSettled === false) return false;
     return view.nodes.every(({ id }) => isSupportSteady(id, STEADY_FOR_MS) && cluster.health.sicknessOf(id) === '');
   }

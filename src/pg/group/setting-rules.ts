@@ -34,7 +34,7 @@ export interface SetRequest {
   readonly value: string | null;
   /** Must still stand. After another call's, or none, a gateway may believe that warnings are shown. */
   readonly announcement?: string;
-  /** The cluster is a standby. Release 0.5 leaves it out. */
+  /** The cluster is a standby. */
   readonly isOnStandby?: boolean;
 }
 

@@ -103,7 +103,7 @@ export function slotObstacles(
       const uncopied = isFailover
         ? `${successor} has no copy of it yet`
         : 'it was neither streamed nor created with failover';
-      const cause = canCopy ? uncopied : 'copies need PostgreSQL 17 and cluster version 3';
+      const cause = canCopy ? uncopied : 'copies need PostgreSQL 17';
       return {
         problem: `the switchover loses the replication slot ${name}: ${cause}`,
         cure: "Let each slot's consumer read on until folkmoot pg status shows the copy, or drop the slot.",

@@ -1,14 +1,12 @@
 /**
  * The ways between gateways and the servers of one group, at both ends. This node's own server is reached by its Unix socket. Clients'
- * connections to another node share a link to its relay (relay.ts). The gateway's own few connections take a tunnel each, and so do
- * all below cluster version 4.
+ * connections to another node share a link to its relay (relay.ts). The gateway's own few connections take a tunnel each.
  */
 import { type Duplex, PassThrough } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
 import { connectDirectly } from '../../base/direct-socket.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Connection } from '../../base/network.ts';
-import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { Tunnels } from '../../cluster/transport/tunnel.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
@@ -65,7 +63,7 @@ export class ServerAccess {
   /** To be called often, with the living nodes that have a server of the group. */
   update(members: readonly NodeId[]): void {
     const view = this.#options.cluster.view();
-    this.#linked = hasVersion(view, ClusterVersion.v0_4) ? members.filter((node) => node !== view.self) : [];
+    this.#linked = members.filter((node) => node !== view.self);
     this.#links.keep(this.#linked, this.#options.hasClients());
     this.#tunnels.endThoseOfDeadNodes(this.#options.isAlive);
   }

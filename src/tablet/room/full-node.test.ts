@@ -86,14 +86,6 @@ it('a full follower whose snapshot waits for its turn catches up from the log wh
   await rig.until(() => small.tablet.raft.appliedIndex === leader.tablet.raft.lastIndex, 5_000);
 });
 
-it('a full follower names no limit to a cluster that would not understand it', async () => {
-  const rig = new Rig(3, { mayLimitSnapshots: false });
-  const { leader } = await withFullFollower(rig);
-  await rig.run(leader, deleteAll());
-  await rig.pass(3_000);
-  expect(rig.snapshotsOpened).toBe(0);
-});
-
 it('a replica is removed while its flush has no room, and the node is full no more', async () => {
   const rig = new Rig(3);
   const { small } = await withFullFollower(rig);

@@ -11,7 +11,7 @@ import { nodeOf } from '../replica-id.ts';
 import type { Tablet } from '../tablet.ts';
 import type { DiskRoom } from './disk-room.ts';
 
-/** The `context` of an append whose entries only remove. Release 0.3 neither sets nor reads it. */
+/** The `context` of an append whose entries only remove. */
 export const ONLY_REMOVALS = 1;
 /**
  * Removals leave this part of the reserve. Expiry and scripts remove for as long as they may, also where that frees nothing, and the node

@@ -12,7 +12,7 @@ import type { DiskRoom } from '../room/disk-room.ts';
 import { storedBytes } from '../room/stored-bytes.ts';
 import type { Tablet } from '../tablet.ts';
 
-/** `context` of a refused append that asks for a snapshot of at most `index` bytes, and of the one that answers it. From cluster version 4. */
+/** `context` of a refused append that asks for a snapshot of at most `index` bytes, and of the one that answers it. */
 export const SNAPSHOT_FITTING = 2;
 /** Of what a replica holds and what is free. The rest is for errors of the estimates. */
 export const FITTING_SHARE = 3 / 4;
@@ -23,8 +23,6 @@ export interface SnapshotFitOptions {
   readonly clock: Clock;
   readonly store: OrderedStore;
   readonly isWaitedFor: (tablet: number) => boolean;
-  /** Whether all nodes understand the question. */
-  readonly mayLimitSnapshots: () => boolean;
   readonly wal: Wal;
   readonly room: DiskRoom;
   /** `reason` may be another. */
@@ -58,8 +56,8 @@ export class SnapshotFit {
 
   /** Whether the replica names a limit when it asks for a snapshot. The metadata is small, and no node can do without it. */
   isLimited(tablet: Tablet): boolean {
-    const { room, isWaitedFor, mayLimitSnapshots } = this.#options;
-    return (room.isFull || this.#failures.has(tablet)) && !isWaitedFor(tablet.id) && mayLimitSnapshots();
+    const { room, isWaitedFor } = this.#options;
+    return (room.isFull || this.#failures.has(tablet)) && !isWaitedFor(tablet.id);
   }
 
   /** Calls `ask` with the limit, unless it was called a moment ago or nothing fits. */

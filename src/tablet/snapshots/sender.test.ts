@@ -18,7 +18,6 @@ it('two snapshots travel at a time, not counting those to silent nodes', async (
   const peers = { openSnapshot: (node: number) => opened.push(node) && { write: nothing } } as unknown as PeerLink;
   const support = { supportFor: () => 1, supportFrom: (node: number) => Number(!silent.has(node)) };
   const sender = new SnapshotSender({
-    maySendSlices: () => true,
     isWaitedFor: () => false,
     clock: rig.clock,
     peers,
@@ -50,7 +49,6 @@ it('a snapshot that may wait rests between its chunks, but not while an urgent o
   const written: (() => void)[] = [];
   const write = (node: number) => (_chunk: Uint8Array, next: () => void) => node === 2 && written.push(next);
   const sender = new SnapshotSender({
-    maySendSlices: () => true,
     isWaitedFor: () => false,
     clock: rig.clock,
     peers: { openSnapshot: (node: number) => ({ write: write(node), abort: nothing }) } as unknown as PeerLink,
@@ -83,17 +81,15 @@ it('a snapshot that may wait rests between its chunks, but not while an urgent o
 });
 
 it.each([
-  ['slices', { maySend: true, isMetadata: false, context: 0 }],
-  ['keys to older nodes', { maySend: false, isMetadata: false, context: 0 }],
-  ['keys to a full node', { maySend: true, isMetadata: false, context: SNAPSHOT_FITTING }],
-  ['keys of the metadata', { maySend: true, isMetadata: true, context: 0 }],
-])('sends %s', async (name, { maySend, isMetadata, context }) => {
+  ['slices', { isMetadata: false, context: 0 }],
+  ['keys to a full node', { isMetadata: false, context: SNAPSHOT_FITTING }],
+  ['keys of the metadata', { isMetadata: true, context: 0 }],
+])('sends %s', async (name, { isMetadata, context }) => {
   const rig = new Rig(1);
   await rig.found([1]);
   const { tablet, host } = await rig.elect(1);
   const chunks: Uint8Array[] = [];
   const sender = new SnapshotSender({
-    maySendSlices: () => maySend,
     isWaitedFor: () => isMetadata,
     clock: rig.clock,
     peers: { openSnapshot: () => ({ write: (chunk: Uint8Array) => chunks.push(chunk) }) } as unknown as PeerLink,

@@ -40,7 +40,6 @@ interface Transfer {
 
 export interface SnapshotSenderOptions {
   readonly snapshotPace?: SnapshotPace | undefined;
-  readonly maySendSlices: () => boolean;
   readonly isWaitedFor: (tablet: number) => boolean;
   readonly clock: Clock;
   readonly peers: PeerLink;
@@ -224,8 +223,7 @@ export class SnapshotSender {
 
   /** Blocks also hold what newer runs hide, for which a full node has no room. The metadata has to reach full nodes too. */
   #sendsSlices({ tablet, message }: Transfer): boolean {
-    const { maySendSlices, isWaitedFor } = this.#options;
-    return maySendSlices() && message.context !== SNAPSHOT_FITTING && !isWaitedFor(tablet.id);
+    return message.context !== SNAPSHOT_FITTING && !this.#options.isWaitedFor(tablet.id);
   }
 
   /** None rests while an urgent one is on its way, or waits for a place. */

@@ -3,6 +3,7 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { ClientMemory } from '../../common/client-memory.ts';
+import type { ClusterSessions } from '../cluster-sessions.ts';
 import type { GatewayLimits } from '../limits.ts';
 import { cancelOn } from '../pool/cancel-request.ts';
 import type { CausalReads } from '../pool/causal-reads.ts';
@@ -38,8 +39,6 @@ type Shared =
   | 'now_ms'
   | 'isDraining'
   | 'isPaused'
-  | 'signal'
-  | 'isClientId'
   | 'functionsChanged'
   | 'renewConnections'
   | 'spareConnections'
@@ -49,6 +48,7 @@ type Shared =
   | 'closed';
 
 export interface SharedGateway extends Pick<SessionContext, Shared> {
+  readonly clusterSessions: ClusterSessions;
   readonly directory: PostgresDirectory | null;
   readonly knowsUsers: boolean;
   readonly isRestoring: boolean;
@@ -161,11 +161,11 @@ export abstract class GatewayContext implements SessionContext {
   }
 
   signal(processId: number, signal: Signal, by: string, done?: (isSignalled: boolean) => void): void {
-    this.door.signal(processId, signal, by, done);
+    this.door.clusterSessions.signal(processId, signal, by, done);
   }
 
   isClientId(processId: number): boolean {
-    return this.door.isClientId(processId);
+    return this.door.clusterSessions.isClientId(processId);
   }
 
   functionsChanged(database: string): void {

@@ -26,9 +26,9 @@ export class RevocationNews {
   /** Calls `done` later, never now. After false the announcement is still tried. */
   spread(done: (isKnown: boolean) => void): void {
     const { clock, limits } = this.#host;
-    askOthers(this.#router, Ask.revoked, '', (replies) => {
+    askOthers(this.#router, Ask.revoked, null, (replies) => {
       const view = this.#router.view();
-      const haveAllHeard = replies.filter(({ text }) => text !== null).length >= view.nodes.length - 1;
+      const haveAllHeard = replies.filter(({ result }) => result !== undefined).length >= view.nodes.length - 1;
       if (haveAllHeard) {
         clock.after(0, () => done(true));
         return;

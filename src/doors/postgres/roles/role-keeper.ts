@@ -5,17 +5,18 @@
  * copies that one's roles instead (role-mirror.ts).
  */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
-import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
-import { Ask } from '../gateway-peers.ts';
+import type { NodeId, Router } from '../../../cluster/view.ts';
+import { Ask, ask } from '../gateway-peers.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import type { Line } from '../pool/questions.ts';
 import type { Rows } from '../pool/server-connection.ts';
 import type { GroupId } from '../servers.ts';
+import { FIRST_GROUP } from '../servers.ts';
 import { LOCK_OUT, type RoleMirror } from './role-mirror.ts';
 import { planRoles } from './role-plan.ts';
 import { carryOut, readRoles } from './role-statements.ts';
 
-/** What came of a look; also the byte that answers `Ask.roles`. */
+/** What came of a look. */
 export const RoleSync = {
   failed: 0,
   done: 1,
@@ -118,12 +119,8 @@ export class RoleKeeper {
     if (this.#isHere) this.look(done);
     else if (node === 0 || node === this.#self) done(RoleSync.failed);
     else {
-      const group = this.#mirror === null ? '' : String(this.#host.groupId);
-      const request = Buffer.concat([Buffer.from([Ask.roles]), Buffer.from(group)]);
-      // A node of an earlier version has nothing to say to this, and leaves it to its successor.
-      this.#router.call(node, Service.postgresGateway, request, (reply) =>
-        done(reply === null ? RoleSync.failed : ((reply[0] ?? RoleSync.done) as RoleSync)),
-      );
+      const group = this.#mirror === null ? FIRST_GROUP : this.#host.groupId;
+      ask(this.#router, node, Ask.roles, group, (isDone) => done(isDone ? RoleSync.done : RoleSync.failed));
     }
   }
 

@@ -3,6 +3,7 @@
 import type { Socket } from 'node:net';
 import type { Lobby } from '../../../base/lobby.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
+import type { ClusterSessions } from '../cluster-sessions.ts';
 import type { DatabaseGateway } from '../groups/database-gateway.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
@@ -15,6 +16,7 @@ export type SocketUpgrade = (socket: Socket, onSecure: (socket: Socket) => void)
 
 export interface LoginContext extends Pick<SessionContext, 'clock' | 'limits' | 'statistics'> {
   readonly access: AccessControl;
+  readonly clusterSessions: ClusterSessions;
   readonly lobby: Lobby<{ destroy(): void }>;
   /** It knows the users as they are now. */
   readonly knowsUsers: boolean;
@@ -26,16 +28,8 @@ export interface LoginContext extends Pick<SessionContext, 'clock' | 'limits' | 
   /** By the name in a start-up packet. It is valid until the next tick, or as long as it has a pool. */
   databaseOf(name: string): DatabaseGateway;
   poolOf(kind: PoolKind, database: DatabaseGateway, user: string, atStart: SessionSettings): Pool;
-  /** Tells this session from all others of the cluster. */
-  nextProcessId(): number;
   /** No more clients are taken; a few more superusers are. */
   isFull(isSuperuser: boolean): boolean;
-  /** How many sessions the role has on all nodes, with those that are about to begin. */
-  countSessions(user: string, done: (count: number) => void): void;
-  /** The same for a database. */
-  countSessionsIn(database: string, done: (count: number) => void): void;
-  /** A cancel request has come. */
-  cancel(processId: number, key: Buffer): void;
   begun(session: ClientSession, database: DatabaseGateway): void;
   loginEnded(login: { destroy(): void }): void;
 }

@@ -229,7 +229,8 @@ export class Login {
         else this.#upgrade(false);
         return;
       case StartupCode.cancel:
-        if (packet.length > 12) this.#host.cancel(packet.readInt32BE(8), Buffer.from(packet.subarray(12)));
+        if (packet.length > 12)
+          this.#host.clusterSessions.cancel(packet.readInt32BE(8), Buffer.from(packet.subarray(12)));
         this.#socket.end();
         this.#done();
         return;
@@ -421,7 +422,7 @@ export class Login {
       this.#checkCatalogs(words, options);
       return;
     }
-    this.#host.countSessions(options.user, (count) => {
+    this.#host.clusterSessions.count('user', options.user, (count) => {
       if (count <= max) this.#checkCatalogs(words, options);
       else if (this.#state === 'starting') this.#refuse(tooManySessions(options.user));
     });
@@ -450,7 +451,7 @@ export class Login {
     if (!mayConnect) refuse(connectDenied(options.database));
     else if (sessions_max === null) this.#welcomeIt(words, options, admission);
     else {
-      this.#host.countSessionsIn(options.database, (count) => {
+      this.#host.clusterSessions.count('database', options.database, (count) => {
         if (count <= sessions_max) this.#welcomeIt(words, options, admission);
         else if (this.#state === 'starting') refuse(databaseIsFull(options.database));
       });
@@ -471,7 +472,7 @@ export class Login {
       database.group.consumers.begin(
         this.#socket,
         { ...options, database: database.database },
-        this.#host.nextProcessId(),
+        this.#host.clusterSessions.nextProcessId(),
         this.#received,
         this.#login,
       );
@@ -500,7 +501,7 @@ export class Login {
         socket: this.#socket,
         login: this.#login,
         pool,
-        processId: this.#host.nextProcessId(),
+        processId: this.#host.clusterSessions.nextProcessId(),
         key: randomBytes(this.#minor >= 2 ? LONG_KEY_BYTES : KEY_BYTES),
         settings: known,
         causalReads: own.causalReads,

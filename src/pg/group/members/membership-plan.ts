@@ -35,8 +35,7 @@ import {
 export function planMembers(input: PlanInput): GroupRequest | null {
   const { record, sites, report } = input;
   const primary = report(record.primary);
-  // A primary with older software would never complete a change.
-  if (!mayChangeMembers(record) || primary?.role !== 'primary' || primary.mayJoin === undefined) return null;
+  if (!mayChangeMembers(record) || primary?.role !== 'primary') return null;
   const keeping = sites.filter(({ id, isLeaving }) => !isLeaving && hasNode(record.voters, id)).map(({ id }) => id);
   if (keeping.includes(record.primary)) return changeUnderPrimary(input);
   // The hand-over may wait long for a slot, and a lost standby is replaced meanwhile.

@@ -1,10 +1,3 @@
-/**
- * How far the primary's log has gone to its standbys, which the primary's node sees as it passes (standby-streams.ts). No commit beyond
- * that was acknowledged, and no standby has shown one. So the read port needs no SQL to learn what a read must see.
- *
- *   request: group u32 | epoch u32        reply: position u64, or nothing where only the server can tell
- */
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type Router, Service } from '../../../cluster/view.ts';
 import type { GroupId, GroupRecord } from '../group-record.ts';
 
@@ -31,7 +24,7 @@ export function askShippedPosition(
   done: (lsn: bigint | null) => void,
 ): void {
   const view = router.view();
-  if (record === null || record.k === 0 || record.primary === view.self || !hasVersion(view, ClusterVersion.v0_4)) {
+  if (record === null || record.k === 0 || record.primary === view.self) {
     done(null);
     return;
   }
