@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { isThere } from '../base/absence.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
@@ -146,7 +146,9 @@ export async function lastGroupIn(dataFolder: string): Promise<GroupId> {
   return Math.max(FIRST_GROUP, ...(await readdir(dataFolder)).map((name) => Number(named.exec(name)?.[1] ?? 0)));
 }
 
-function socketFolderIn(folder: string): string {
+/** Absolute, since a standby would take any other path for the name of a host. */
+export function socketFolderIn(serverFolder: string): string {
+  const folder = resolve(serverFolder);
   const inside = join(folder, 'primary');
   // A standby would read a path with a comma as two.
   if (Buffer.byteLength(inside) <= SOCKET_FOLDER_BYTES_MAX && !inside.includes(',')) return inside;
