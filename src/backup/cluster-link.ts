@@ -8,7 +8,7 @@ import {
   type Answer,
   type Asker,
   type AskOptions,
-  decodeMessage,
+  decodeAnswer,
   encodeMessage,
   isRetriable,
 } from '../cluster/backup/messages.ts';
@@ -93,8 +93,7 @@ export class ClusterLink implements Asker {
       this.#options.signal?.throwIfAborted();
       const [client = this.#first] = this.#clients;
       try {
-        const reply = decodeMessage<{ result: Result }>(await client.exchangeBytes(`/api/backup/${name}`, message));
-        return { result: reply.head.result, data: reply.data };
+        return decodeAnswer(await client.exchangeBytes(`/api/backup/${name}`, message));
       } catch (error) {
         // A command that its own machine trusts may have no login for the others.
         const isStranger = client !== this.#first && error instanceof FolkmootError && error.code === 'UNAUTHORIZED';

@@ -8,6 +8,7 @@ import { clusterVersionOf } from '../cluster/cluster-version.ts';
 import { lookAhead } from '../cluster/standby/look-ahead.ts';
 import {
   isNodeTargets,
+  isSurveyRequest,
   isTargetsRequest,
   type NodeTargets,
   type SqlSurvey,
@@ -46,7 +47,7 @@ export class StandbySurvey {
     this.#cluster = cluster;
     this.#groups = groups;
     cluster.rpc.serve(TRY_TARGETS, (request) => this.#tryTargets(request));
-    cluster.backup.serve('standby-survey', async (request: SurveyRequest) => ({ result: await this.#take(request) }));
+    cluster.backup.serve('standby-survey', isSurveyRequest, async (request) => ({ result: await this.#take(request) }));
   }
 
   offer(tryTargets: TryTargets): void {

@@ -8,12 +8,11 @@ import type { NodeAddress } from '../../src/node/launch/addresses.ts';
 import { adminOf, command } from '../support/asking.ts';
 import { type Clients, contentsOf, ODD_KEYSPACE } from '../support/cluster-contents.ts';
 import { SAMPLES, type Sample, unpackSample } from '../support/cluster-sample.ts';
-import { DEADLINE_MS } from '../support/deadline.ts';
 import { needs } from '../support/programs.ts';
 import { isConverted } from '../support/store-files.ts';
 import { withDoors } from '../support/with-doors.ts';
 
-const POLL = { timeout: DEADLINE_MS, interval: 200 };
+const POLL = { timeout: 15_000, interval: 200 };
 /** The samples have data of that version. */
 const POSTGRES_15 = '/usr/lib/postgresql/15/bin';
 const WITH_SQL = ['--postgres=on', `--postgres-bin=${POSTGRES_15}`];
@@ -25,9 +24,9 @@ function asAdmin<T>(at: NodeAddress, use: (clients: Clients) => Promise<T>): Pro
 
 /** Indexes, views and the sweeps of old keys go on in the background. */
 async function expectContents(sample: Sample, at: NodeAddress, what: 'folders' | 'backup'): Promise<void> {
-  await asAdmin(at, (clients) =>
-    expect.poll(() => contentsOf(clients, sample.release), POLL).toEqual(sample.recorded(what)),
-  );
+  // Before 0.5, the gateway kept the five minutes for idle transactions, and PostgreSQL's own setting was 0.
+  const expected = { ...sample.recorded(what), ...(sample.release < 0.5 && { 'sql default': '[["5min"]]' }) };
+  await asAdmin(at, (clients) => expect.poll(() => contentsOf(clients, sample.release), POLL).toEqual(expected));
   await withDoors(at, 'anna', async (redis, cql, sql) => {
     expect(await redis.get('stored')).toBe('small');
     await expect(redis.get('logged')).rejects.toThrow('NOPERM');
@@ -64,7 +63,7 @@ describe.skipIf(!hasPostgres15)(`samples${needs(hasPostgres15, 'PostgreSQL 15 of
     const sample = await unpackSample(name, ...WITH_SQL);
     const { nodes, members } = sample;
     const serve = (...some: (0 | 1 | 2)[]) =>
-      Promise.all(some.map((node) => nodes.start(node, members[node], members).ready(DEADLINE_MS)));
+      Promise.all(some.map((node) => nodes.start(node, members[node], members).ready(30_000)));
     await serve(0, 1);
     await expectContents(sample, members[0], 'folders');
     await asAdmin(members[1], (clients) => expectOddRows(clients, sample.release));
@@ -87,7 +86,7 @@ describe.skipIf(!hasPostgres15)(`samples${needs(hasPostgres15, 'PostgreSQL 15 of
     const sample = await unpackSample(name, ...WITH_SQL, '--superuser=admin', '--superuser-password=admin-secret');
     const { nodes, members, folder } = sample;
     rmSync(nodes.dataOf(0), { recursive: true });
-    await nodes.start(0, members[0], [members[0]]).ready(DEADLINE_MS);
+    await nodes.start(0, members[0], [members[0]]).ready(30_000);
     expect(await command(members[0], 'restore', join(folder, 'backup'))).toMatchObject({ code: 0 });
     await expectContents(sample, members[0], 'backup');
   });

@@ -2,7 +2,7 @@
 import { formatAddress } from '../../base/network.ts';
 import type { OptionValues } from '../../base/options.ts';
 import type { CommandRequest } from '../../cluster/backup/backup-service.ts';
-import { type Asker, type AskOptions, decodeMessage, encodeMessage } from '../../cluster/backup/messages.ts';
+import { type Asker, type AskOptions, decodeAnswer, encodeMessage } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { ownNodeOf } from '../own-node.ts';
 
@@ -29,8 +29,7 @@ export function askerOf(node: ParentNode): Asker {
         name,
         encodeMessage({ leaderOf, args, clusterId } satisfies CommandRequest),
       );
-      const { head, data } = decodeMessage<{ result: Result }>(reply);
-      return { result: head.result, data };
+      return decodeAnswer<Result>(reply);
     },
   };
 }

@@ -1,6 +1,8 @@
 /** Leaders of the metadata, one after the other, against the record's own rules. */
+
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Logger } from '../../base/log.ts';
+import { anything, recordOf } from '../../base/shape.ts';
 import { decodeMessage, encodeMessage, unavailable } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { type Change, changed, FIRST_PRIMARY } from '../../cluster/standby/transitions.ts';
@@ -19,7 +21,9 @@ function replacedCluster(record: StandbyRecord = FIRST_PRIMARY) {
     'sql-subscriptions': () => ['orders'],
   };
   const backupRequest = async (name: string, message: Buffer): Promise<Buffer> =>
-    encodeMessage({ result: (await answers[name]?.(decodeMessage<{ args: never }>(message).head.args)) ?? '' });
+    encodeMessage({
+      result: (await answers[name]?.(decodeMessage(message, recordOf({ args: anything })).head.args as never)) ?? '',
+    });
   const look = (isWanted: boolean): Promise<void> => {
     const node = { leadsMetadata: true, adminPort: 0, status: () => ({ clusterId: 'east' }), admin: { backupRequest } };
     const demotion = new SelfDemotion(node, isWanted, { warn: vi.fn() } as unknown as Logger);

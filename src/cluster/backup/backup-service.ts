@@ -3,28 +3,33 @@
  * While nobody asks, nothing here runs.
  */
 
+import { anything, count, optional, recordOf, type TypeOf, text } from '../../base/shape.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { standbyRecordOf } from '../catalog/standby-record.ts';
 import { type BackupHealth, backupHealth } from './backup-health.ts';
 import { type Loader, serveLoading } from './loading.ts';
 import { LogKeeper } from './log-keeper.ts';
-import { type AskOptions, decodeMessage, encodeMessage, unavailable } from './messages.ts';
+import { decodeMessage, encodeMessage, unavailable } from './messages.ts';
 import { BACKUP_SECTION, isRestoring, type LastSeal, RESTORING_TEXT, SEAL_KEY } from './records.ts';
 import { type BackupNode, Requests } from './requests.ts';
 import { type SectionRestorer, serveRestoreSteps } from './restore-steps.ts';
 import { serveSchedules } from './schedule-requests.ts';
 import { SCHEDULE_PREFIX, type ScheduleRecord } from './schedules.ts';
-import { Holds, type SealGuest, type SealRequest, type Standing, seal, standbyRefusal, standingOf } from './seal.ts';
+import { Holds, type SealGuest, type Standing, seal, sealRequest, standbyRefusal, standingOf } from './seal.ts';
 import { supersessionsIn } from './supersession.ts';
 import { serveTabletReads } from './tablet-reads.ts';
 
 const KEPT_LOG_BYTES = 256 * 1_048_576;
 
-export interface CommandRequest extends Omit<AskOptions, 'data'> {
+const commandRequest = recordOf({
   /** Another cluster may have come to listen at the address. */
-  readonly clusterId: string;
-  readonly args: unknown;
-}
+  clusterId: text,
+  args: anything,
+  /** As in `AskOptions`. */
+  node: optional(count),
+  leaderOf: optional(count),
+});
+export type CommandRequest = TypeOf<typeof commandRequest>;
 
 export class BackupService extends Requests {
   guest: SealGuest | null = null;
@@ -43,7 +48,7 @@ export class BackupService extends Requests {
     serveTabletReads(this, this.#logs, () => this.isRestoring);
     serveLoading(this, catalog, this.loaders);
     serveRestoreSteps(this, catalog, this.restorers);
-    this.serve('seal', async (request: SealRequest) => {
+    this.serve('seal', sealRequest, async (request) => {
       const { generation, isStandby } = this.#standing;
       if (isStandby) throw standbyRefusal();
       if (this.isRestoring) throw unavailable(RESTORING_TEXT);
@@ -51,10 +56,12 @@ export class BackupService extends Requests {
       if (this.#standing.isStandby || this.#standing.generation !== generation) throw standbyRefusal();
       return { result: { ...moment, ...(generation > 0 && { generation }) } };
     });
-    this.serve('standing', () => ({ result: { ...this.#standing, steps: standbyRecordOf(catalog)?.steps ?? 0 } }));
+    this.serve('standing', anything, () => ({
+      result: { ...this.#standing, steps: standbyRecordOf(catalog)?.steps ?? 0 },
+    }));
     serveSchedules(this, catalog);
-    this.serve('last-seal', () => ({ result: this.lastSeal ?? null }));
-    this.serve('health', () => ({ result: { health: this.health, now_ms: node.clock.wall_ms() } }));
+    this.serve('last-seal', anything, () => ({ result: this.lastSeal ?? null }));
+    this.serve('health', anything, () => ({ result: { health: this.health, now_ms: node.clock.wall_ms() } }));
   }
 
   get #standing(): Standing {
@@ -86,11 +93,11 @@ export class BackupService extends Requests {
 
   /** A request that has come through the admin port. */
   async answerCommand(name: string, message: Buffer): Promise<Buffer> {
-    const { head, data } = decodeMessage<CommandRequest>(message);
+    const { head, data } = decodeMessage(message, commandRequest);
     const view = this.node.view();
     if (view.tablets.length === 0) throw unavailable('the node does not know its cluster yet');
     if (head.clusterId !== view.clusterId) throw unavailable('the node belongs to another cluster');
-    const answer = await this.ask(name, head.args, { ...head, data });
+    const answer = await this.ask(name, head.args, { node: head.node, leaderOf: head.leaderOf, data });
     return encodeMessage({ result: answer.result }, answer.data);
   }
 

@@ -4,6 +4,7 @@
  *
  *   space 31 | first slot of the section   ->   `LoadCursor` as JSON
  */
+import { count, flag, optional, recordOf, type TypeOf, text } from '../../base/shape.ts';
 import type { ByteKey } from '../../storage/ordered-store.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -63,20 +64,20 @@ export interface LoadCursor {
   readonly unfinished?: unknown;
 }
 
-export interface LoadRequest {
-  readonly tablet: TabletId;
-  /** Where the section begins that the request is about; left out for the first. */
-  readonly section?: number;
-  readonly restore: number;
-  readonly door: string;
-  /** From 1, without gaps. */
-  readonly batch: number;
-  readonly replaces: boolean;
-}
+/** `section`: where the section begins that a request is about; left out for the first. */
+const PLACE = { tablet: count, section: optional(count) };
+const cursorRequest = recordOf({ ...PLACE, restore: count });
+const itemsRequest = recordOf({ ...PLACE, door: text });
+/** `batch` counts from 1, without gaps. */
+const loadRequest = recordOf({ ...PLACE, restore: count, door: text, batch: count, replaces: flag });
+export type LoadRequest = TypeOf<typeof loadRequest>;
 
 export function serveLoading(requests: Requests, catalog: Catalog, loaders: ReadonlyMap<string, Loader>): void {
   const { node } = requests;
-  const on = async <T>({ tablet, section }: LoadRequest, work: (transaction: Transaction, span: TabletSpan) => T) => {
+  const on = async <T>(
+    { tablet, section }: Pick<LoadRequest, keyof typeof PLACE>,
+    work: (transaction: Transaction, span: TabletSpan) => T,
+  ) => {
     const sections = node
       .view()
       .tablets.filter(({ id }) => id === tablet)
@@ -100,27 +101,27 @@ export function serveLoading(requests: Requests, catalog: Catalog, loaders: Read
     // From here on late batches of the earlier restore are refused, whatever a leader knows of the catalog.
     return putCursor(transaction, span, { restore, batches: 0, kept: 0 });
   };
-  requests.serve('has-data', async (tablet: TabletId) => {
+  requests.serve('has-data', count, async (tablet) => {
     const span = node.view().tablets.find(({ id }) => id === tablet);
     if (span === undefined) throw unavailable(`this node does not know tablet ${tablet}`);
     const hasData = (transaction: Transaction) =>
       [...loaders.values()].some((each) => each.hasData?.(transaction, span));
     return { result: await transact(ledTablet(node, tablet), hasData) };
   });
-  requests.serve('cursor', (request: LoadRequest) =>
+  requests.serve('cursor', cursorRequest, (request) =>
     on(request, (transaction, span) => cursorOf(transaction, span, request.restore)),
   );
-  requests.serve('compare', (request: LoadRequest, data) =>
+  requests.serve('compare', itemsRequest, (request, data) =>
     on(request, (transaction, span) => {
       const items = itemsOf(data, span);
       if (request.door !== AS_STORED) return loaderOf(request.door).differences(transaction, items, span);
       return items.filter(({ key, value }) => !transaction.get(key)?.equals(value)).length;
     }),
   );
-  requests.serve('taken', (request: LoadRequest, data) =>
+  requests.serve('taken', itemsRequest, (request, data) =>
     on(request, (transaction, span) => loaderOf(request.door).taken?.(transaction, itemsOf(data, span)) ?? 0),
   );
-  requests.serve('load', async (request: LoadRequest, data) => {
+  requests.serve('load', loadRequest, async (request, data) => {
     const { tablet, restore, door, batch, replaces } = request;
     let loaded: Loaded | undefined;
     const answer = await on(request, (transaction, span): LoadCursor => {

@@ -3,13 +3,14 @@
  * holds for its successors, and its log outlives its replica. A backup that falls silent or too far behind loses its claim, and
  * copies the affected tablets again. Writes never wait for it.
  */
+
 import type { Timer } from '../../base/clock.ts';
+import { count, dictionaryOf, listOf, type TypeOf, tupleOf } from '../../base/shape.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Entry } from '../../raft/types.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletId } from '../view.ts';
 import { type Handover, handoversIn } from './handover.ts';
-import { malformed } from './messages.ts';
 import type { BackupNode, Requests } from './requests.ts';
 
 const CLAIM_MS = 120_000;
@@ -17,7 +18,8 @@ const CHECK_MS = 1_000;
 const ENTRY_OVERHEAD_BYTES = 200;
 
 /** By a name that the backup chooses: the index after which each log is needed. An empty list ends the claim. */
-export type LogClaims = Readonly<Record<string, readonly (readonly [TabletId, number])[]>>;
+const logClaims = dictionaryOf(listOf(tupleOf(count, count)));
+export type LogClaims = TypeOf<typeof logClaims>;
 
 export type ReadableLog = Pick<Raft, 'firstIndex' | 'lastIndex' | 'appliedIndex' | 'entryAt' | 'termAt'>;
 
@@ -41,8 +43,8 @@ export class LogKeeper {
   constructor(requests: Requests, bytes_max: number) {
     this.#node = requests.node;
     this.#bytes_max = bytes_max;
-    requests.serve('keep-here', (claims: LogClaims) => ({ result: this.#claim(claims) }));
-    requests.serve('keep', (claims: LogClaims) => {
+    requests.serve('keep-here', logClaims, (claims) => ({ result: this.#claim(claims) }));
+    requests.serve('keep', logClaims, (claims) => {
       // A node that misses it hears the next one.
       void Promise.allSettled(this.#node.view().nodes.map(({ id }) => requests.ask('keep-here', claims, { node: id })));
       return { result: null };
@@ -73,7 +75,6 @@ export class LogKeeper {
   #claim(claims: LogClaims): void {
     const until_ms = this.#node.clock.monotonic_ms() + CLAIM_MS;
     for (const [name, after] of Object.entries(claims)) {
-      if (!after.every(([, index]) => Number.isSafeInteger(index))) throw malformed('a log index is not an integer');
       if (after.length === 0) this.#claims.delete(name);
       else this.#claims.set(name, { after: new Map(after), until_ms });
     }

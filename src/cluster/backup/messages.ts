@@ -3,7 +3,9 @@
  *
  *   u32 length of the JSON | JSON | data
  */
+
 import { FolkmootError } from '../../base/errors.ts';
+import { anything, parseAs, recordOf, type Shape } from '../../base/shape.ts';
 import type { NodeId, TabletId } from '../view.ts';
 
 export const NO_DATA: Buffer = Buffer.alloc(0);
@@ -36,13 +38,17 @@ export function encodeMessage(head: object, data = NO_DATA): Buffer {
   return Buffer.concat([length, json, data]);
 }
 
-export function decodeMessage<Head>(bytes: Buffer): { head: Head; data: Buffer } {
-  try {
-    const end = 4 + bytes.readUInt32BE(0);
-    return { head: { ...JSON.parse(bytes.toString('utf8', 4, end)) }, data: bytes.subarray(end) };
-  } catch {
-    throw malformed('the message cannot be read');
-  }
+export function decodeMessage<Head>(bytes: Buffer, shape: Shape<Head>): { head: Head; data: Buffer } {
+  const end = bytes.length < 4 ? 0 : 4 + bytes.readUInt32BE(0);
+  const head = parseAs(shape, bytes.subarray(4, end));
+  if (head === undefined) throw malformed('the message cannot be read');
+  return { head, data: bytes.subarray(end) };
+}
+
+/** What a node has answered to a command. */
+export function decodeAnswer<Result>(bytes: Buffer): Answer<Result> {
+  const { head, data } = decodeMessage(bytes, recordOf({ result: anything }));
+  return { result: head.result as Result, data };
 }
 
 export function malformed(text: string): FolkmootError {

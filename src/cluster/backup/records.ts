@@ -1,4 +1,15 @@
 /** What the catalog says about backups: the newest seal, and a restore that has begun and not ended. */
+import {
+  anything,
+  count,
+  dictionaryOf,
+  flag,
+  listOf,
+  optional,
+  recordOf,
+  type TypeOf,
+  text,
+} from '../../base/shape.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { COPYING_TEXT, phaseOf } from '../catalog/standby-record.ts';
 import type { Schedule, SealName } from './schedules.ts';
@@ -12,42 +23,45 @@ export const FINISHED_KEY = 'restored';
 export const COPIED_KEY = 'copied';
 
 export interface LastSeal extends SealName {
-  /** Null: of a single backup. Nodes and commands before 0.4 leave it out. */
-  readonly schedule?: Schedule | null;
+  /** Null: of a single backup. Records from before release 0.4 lack it. */
+  readonly schedule?: Schedule | null | undefined;
 }
 
 /** Equal plans send equal batches, so one can go on where the other was interrupted. */
-export interface RestorePlan {
-  readonly seal: string;
+export const restorePlan = recordOf({
+  seal: text,
   /** What is restored, in words. */
-  readonly what: string;
+  what: text,
   /** True: everything, and the doors are closed meanwhile. */
-  readonly isWhole: boolean;
+  isWhole: flag,
   /** Of the command. */
-  readonly version: string;
+  version: text,
   /** Of keys: between which databases. After a SWAPDB its batches are others, and it begins anew. */
-  readonly moves?: readonly object[];
+  moves: optional(listOf(recordOf({}))),
   /** Of a whole one: the cluster takes the backup's tablets, and their keys as they are. */
-  readonly isCopy?: true;
-}
+  isCopy: optional(flag),
+});
+export type RestorePlan = TypeOf<typeof restorePlan>;
 
-export interface RestoreCopy {
+const restoreCopy = recordOf({
   /** The backup's have replaced the cluster's own. */
-  readonly hasTablets: boolean;
+  hasTablets: flag,
   /** So many rounds are staged for certain. */
-  readonly rounds: number;
-}
+  rounds: count,
+});
+export type RestoreCopy = TypeOf<typeof restoreCopy>;
 
-export interface RestoreRecord {
-  readonly plan: RestorePlan;
+const restoreRecord = recordOf({
+  plan: restorePlan,
   /** Ascends from one restore of a cluster to the next. */
-  readonly number: number;
+  number: count,
   /** By section: what `SectionRestorer.reserve` has set aside. */
-  readonly reserved: Readonly<Record<string, unknown>>;
-  readonly isPublished: boolean;
+  reserved: dictionaryOf(anything),
+  isPublished: flag,
   /** With `plan.isCopy`. */
-  readonly copy?: RestoreCopy;
-}
+  copy: optional(restoreCopy),
+});
+export type RestoreRecord = TypeOf<typeof restoreRecord>;
 
 export function openRestore(catalog: Catalog): RestoreRecord | undefined {
   return catalog.section(BACKUP_SECTION).records.get(RESTORE_KEY) as RestoreRecord | undefined;

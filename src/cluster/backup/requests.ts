@@ -2,7 +2,8 @@
 
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
-import { describeError, FolkmootError } from '../../base/errors.ts';
+import { describeError, type ErrorCode, FolkmootError } from '../../base/errors.ts';
+import { anything, optional, recordOf, type Shape, text } from '../../base/shape.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import { type NodeId, type Router, Service, type TabletId } from '../view.ts';
@@ -30,23 +31,25 @@ export interface BackupNode extends Pick<Router, 'view' | 'call' | 'serve'> {
 type Served = { readonly result: unknown; readonly data?: Buffer };
 export type Handler<Args> = (args: Args, data: Buffer) => Served | Promise<Served>;
 
-interface ReplyHead {
-  readonly result?: unknown;
-  readonly error?: ReturnType<typeof describeError>;
-}
+const requestHead = recordOf({ name: text, args: anything });
+const replyHead = recordOf({ result: anything, error: optional(recordOf({ code: text, text, cure: text })) });
 
 export class Requests implements Asker {
   readonly node: BackupNode;
-  readonly #handlers = new Map<string, Handler<never>>();
+  readonly #handlers = new Map<string, Handler<unknown>>();
 
   constructor(node: BackupNode) {
     this.node = node;
     node.serve(Service.backup, (_from, request, respond) => void this.#answerPeer(request).then(respond));
   }
 
-  serve<Args>(name: string, handler: Handler<Args>): void {
+  /** A request whose arguments have another shape is refused. */
+  serve<Args>(name: string, shape: Shape<Args>, handler: Handler<NoInfer<Args>>): void {
     assert(!this.#handlers.has(name), 'a request has one handler');
-    this.#handlers.set(name, handler);
+    this.#handlers.set(name, (args, data) => {
+      if (!shape(args)) throw malformed(`the request "${name}" cannot be read`);
+      return handler(args, data);
+    });
   }
 
   /** 0 while none is known. */
@@ -73,7 +76,7 @@ export class Requests implements Asker {
     if (node !== self) return (await this.#askPeer(node, encodeMessage({ name, args }, data))) as Answer<Result>;
     const handler = this.#handlers.get(name);
     if (handler === undefined) throw malformed(`there is no request "${name}"`);
-    return { data: NO_DATA, ...(await handler(args as never, data)) } as Answer<Result>;
+    return { data: NO_DATA, ...(await handler(args, data)) } as Answer<Result>;
   }
 
   async #askPeer(node: NodeId, request: Buffer): Promise<Answer> {
@@ -81,14 +84,15 @@ export class Requests implements Asker {
       ? await new Promise<Buffer | null>((resolve) => this.node.call(node, Service.backup, request, resolve))
       : null;
     if (reply === null) throw unavailable(`node ${node} does not answer`);
-    const { head, data } = decodeMessage<ReplyHead>(reply);
-    if (head.error !== undefined) throw new FolkmootError(head.error.code, head.error.text, head.error.cure);
+    const { head, data } = decodeMessage(reply, replyHead);
+    if (head.error !== undefined)
+      throw new FolkmootError(head.error.code as ErrorCode, head.error.text, head.error.cure);
     return { result: head.result, data };
   }
 
   async #answerPeer(request: Buffer): Promise<Buffer> {
     try {
-      const { head, data } = decodeMessage<{ name: string; args: unknown }>(request);
+      const { head, data } = decodeMessage(request, requestHead);
       const answer = await this.ask(head.name, head.args, { data });
       return encodeMessage({ result: answer.result }, answer.data);
     } catch (error) {

@@ -6,34 +6,43 @@
  *   publish   makes the loaded data visible: schemas, scripts, settings
  *   finish    puts the users in and removes the record, which opens the doors
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { FolkmootError } from '../../base/errors.ts';
+import {
+  anything,
+  count,
+  dictionaryOf,
+  flag,
+  listOf,
+  optional,
+  recordOf,
+  type Shape,
+  type TypeOf,
+  text,
+  tupleOf,
+  where,
+} from '../../base/shape.ts';
 import { ACCESS_SECTION } from '../access/access-records.ts';
 import { restoreAccess } from '../access/restored-users.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { type CatalogRecords, raiseCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
 import { isReadOnlyIn } from '../catalog/standby-record.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
-import { malformed, unavailable } from './messages.ts';
-import {
-  BACKUP_SECTION,
-  COPIED_KEY,
-  FINISHED_KEY,
-  RESTORE_KEY,
-  type RestorePlan,
-  type RestoreRecord,
-} from './records.ts';
+import { unavailable } from './messages.ts';
+import { BACKUP_SECTION, COPIED_KEY, FINISHED_KEY, RESTORE_KEY, type RestoreRecord, restorePlan } from './records.ts';
 import type { Requests } from './requests.ts';
 import { ledTablet, transact } from './transact.ts';
 
-export type SectionContent = readonly (readonly [key: string, record: unknown])[];
-export type Sections = Readonly<Record<string, SectionContent>>;
+/** Keys with their records. */
+const sectionContent = listOf(tupleOf(text, anything));
+export type SectionContent = TypeOf<typeof sectionContent>;
+const sectionsByName = dictionaryOf(sectionContent);
+export type Sections = TypeOf<typeof sectionsByName>;
 
 /** What stored keys may name of a section: its version, and the ids that its counters have given out. */
-export interface SectionMarks {
-  readonly version: number;
-  readonly counters: readonly (readonly [counter: string, last: number])[];
-}
+const sectionMarks = recordOf({ version: count, counters: listOf(tupleOf(text, count)) });
+export type SectionMarks = TypeOf<typeof sectionMarks>;
 
 /** For a section that is not simply replaced. The methods throw `FolkmootError` to refuse. */
 export interface SectionRestorer {
@@ -52,8 +61,8 @@ type Restorers = ReadonlyMap<string, SectionRestorer>;
 type Step<Args> = (open: Open, current: RestoreRecord | undefined, args: Args, restorers: Restorers) => unknown;
 
 export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, restorers: Restorers): void {
-  const serve = <Args>(name: string, step: Step<Args>): void =>
-    requests.serve(name, async (args: Args) => {
+  const serve = <Args>(name: string, shape: Shape<Args>, step: Step<Args>): void =>
+    requests.serve(name, shape, async (args) => {
       const { result, version } = await transact(ledTablet(requests.node, METADATA_TABLET), (transaction) => {
         if (isReadOnlyIn(transaction))
           throw new FolkmootError(
@@ -80,30 +89,27 @@ export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, r
       });
       return { result };
     });
-  serve('restore-state', (_open, current) => current ?? null);
-  serve('restore-section', section);
-  serve('restore-begin', begin);
-  serve('restore-withdraw', withdraw);
-  serve('restore-publish', publish);
-  serve('restore-finish', finish);
+  serve('restore-state', anything, (_open, current) => current ?? null);
+  serve('restore-section', sectionName, (open, _current, name) => open(name).entries());
+  serve('restore-begin', beginRequest, begin);
+  serve('restore-withdraw', count, withdraw);
+  serve('restore-publish', publishRequest, publish);
+  serve('restore-finish', finishRequest, finish);
 }
 
-const section: Step<string> = (open, _current, name) => {
-  if (typeof name !== 'string' || !/^[a-z-]{1,64}$/.test(name)) throw malformed('no section is named');
-  return open(name).entries();
-};
+const sectionName = where(text, (name) => /^[a-z-]{1,64}$/.test(name));
 
-export interface BeginRequest {
-  readonly plan: RestorePlan;
-  readonly sections: Sections;
+const beginRequest = recordOf({
+  plan: restorePlan,
+  sections: sectionsByName,
   /** The command has not checked that the cluster is empty, since a whole restore was unfinished. */
-  readonly onlyResumes?: boolean;
+  onlyResumes: optional(flag),
   /** The restore that had finished last when the cluster was found empty, or 0. A copy that began after a later one would discard its data. */
-  readonly lastFinished?: number;
-}
+  lastFinished: optional(count),
+});
+export type BeginRequest = TypeOf<typeof beginRequest>;
 
 const begin: Step<BeginRequest> = (open, current, { plan, sections, onlyResumes, lastFinished }, restorers) => {
-  if (typeof plan?.what !== 'string') throw malformed('the restore has no plan');
   if (onlyResumes && !current?.plan.isWhole) throw displaced();
   if (lastFinished !== undefined && lastFinished !== (open(BACKUP_SECTION).get(FINISHED_KEY) ?? 0)) throw displaced();
   if (current !== undefined && isDeepStrictEqual(current.plan, plan)) {
@@ -137,7 +143,7 @@ const begin: Step<BeginRequest> = (open, current, { plan, sections, onlyResumes,
 };
 
 /** What a restore has loaded and not published is swept. */
-function abandon(open: Open, restore: RestoreRecord | undefined, restorers: Restorers): void {
+function abandon(open: Open, restore: PublishRequest['unfinished'], restorers: Restorers): void {
   if (restore?.isPublished !== false) return;
   for (const [name, reserved] of Object.entries(restore.reserved)) restorers.get(name)?.abandon(open(name), reserved);
 }
@@ -150,14 +156,15 @@ const withdraw: Step<number> = (open, current, number) => {
   return true;
 };
 
-export interface PublishRequest {
-  readonly number: number;
-  readonly sections: Sections;
+const publishRequest = recordOf({
+  number: count,
+  sections: sectionsByName,
   /** Of a copy, by section. */
-  readonly marks?: Readonly<Record<string, SectionMarks>>;
+  marks: optional(dictionaryOf(sectionMarks)),
   /** Of a copy: the restore that the backup's own cluster was in the middle of. Its rows have come along. */
-  readonly unfinished?: RestoreRecord | undefined;
-}
+  unfinished: optional(recordOf({ isPublished: flag, reserved: dictionaryOf(anything) })),
+});
+export type PublishRequest = TypeOf<typeof publishRequest>;
 
 const publish: Step<PublishRequest> = (open, current, { number, sections, marks = {}, unfinished }, restorers) => {
   if (current === undefined || current.number !== number) throw displaced();
@@ -173,11 +180,8 @@ const publish: Step<PublishRequest> = (open, current, { number, sections, marks 
   open(BACKUP_SECTION).put(RESTORE_KEY, { ...current, isPublished: true });
 };
 
-export interface FinishRequest {
-  readonly number: number;
-  readonly access: SectionContent;
-  readonly wellKnown?: readonly string[];
-}
+const finishRequest = recordOf({ number: count, access: sectionContent, wellKnown: optional(listOf(text)) });
+export type FinishRequest = TypeOf<typeof finishRequest>;
 
 /** Answers with the users who have come without their log-in. */
 const finish: Step<FinishRequest> = (open, current, { number, access, wellKnown = [] }) => {

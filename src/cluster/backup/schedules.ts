@@ -33,7 +33,7 @@ export interface Schedule extends TargetName {
 export interface SealName {
   readonly time_ms: number;
   readonly chain: string;
-  /** In the order of its target. Nodes and commands before 0.5 leave it out. */
+  /** In the order of its target. Records from before release 0.5 lack it. */
   readonly place?: string | undefined;
 }
 
@@ -80,10 +80,11 @@ export const isSchedule: Shape<Schedule> = recordOf({
   every_ms: count,
   fullEvery_ms: optional(count),
 });
+export const isFailure: Shape<Failure> = recordOf({ code: text, text, cure: text, isLasting: flag });
 export const isScheduleNote: Shape<ScheduleNote> = recordOf({
   schedule: isSchedule,
   event: oneOf('offered', 'started', 'opened', 'copying', 'failed', 'damaged'),
-  failure: optional(recordOf({ code: text, text, cure: text, isLasting: flag })),
+  failure: optional(isFailure),
 });
 
 export function scheduleKey({ target, endpoint }: TargetName): string {

@@ -7,8 +7,10 @@
  *
  * A leader ends its hold by itself when the time is up. No clock decides whether a seal is right: step 3 does.
  */
+
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { count, finite, flag, listOf, optional, recordOf, type TypeOf } from '../../base/shape.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { StandbyRecord } from '../catalog/standby-record.ts';
 import { clusterVersionOf, releaseOf } from '../cluster-version.ts';
@@ -37,13 +39,14 @@ export interface SealGuest {
   mark(name: string): Promise<unknown>;
 }
 
-export interface Cut {
-  readonly tablet: TabletId;
-  readonly term: number;
-  readonly index: number;
+export const cut = recordOf({
+  tablet: count,
+  term: count,
+  index: count,
   /** As its leader knew it, so nothing up to the cut has a newer format. */
-  readonly clusterVersion?: number;
-}
+  clusterVersion: optional(count),
+});
+export type Cut = TypeOf<typeof cut>;
 
 export interface Moment {
   readonly time_ms: number;
@@ -75,15 +78,16 @@ export function standbyRefusal(): FolkmootError {
   return new FolkmootError('UNAVAILABLE', 'this cluster is a standby, which makes no restore points', cure);
 }
 
-export interface SealRequest {
-  readonly hold_ms: number;
+export const sealRequest = recordOf({
+  hold_ms: finite,
   /** The hold is shorter where round trips do not justify `hold_ms`. */
-  readonly fitsRoundTrips?: boolean;
+  fitsRoundTrips: optional(flag),
   /** The command stores every group of PostgreSQL servers. A node of release 0.6 asks for this. */
-  readonly knowsGroups?: boolean;
+  knowsGroups: optional(flag),
   /** The newest cluster version that the command can mark a backup with. */
-  readonly knowsVersion?: number;
-}
+  knowsVersion: optional(count),
+});
+export type SealRequest = TypeOf<typeof sealRequest>;
 
 /** One attempt, on any node. Rejects with UNAVAILABLE when it is given up. */
 export async function seal(requests: Requests, guest: SealGuest | null, request: SealRequest): Promise<Moment> {
@@ -174,10 +178,10 @@ export class Holds {
 
   constructor(requests: Requests) {
     this.#node = requests.node;
-    requests.serve('hold', ({ tablets, hold_ms }: SealRequest & { tablets: TabletId[] }, name) => ({
+    requests.serve('hold', recordOf({ tablets: listOf(count), hold_ms: finite }), ({ tablets, hold_ms }, name) => ({
       result: this.#hold(String(name), tablets, hold_ms),
     }));
-    requests.serve('release', async (cuts: Cut[], name) => {
+    requests.serve('release', listOf(cut), async (cuts, name) => {
       if (this.#held?.name === String(name)) this.letGo();
       await Promise.all(cuts.map((cut) => this.#confirm(cut)));
       return { result: this.#pause_ms };

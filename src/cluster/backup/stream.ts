@@ -9,6 +9,7 @@
  *
  * Version log: 1 = first; 2 adds kind 3, with cluster version 6.
  */
+import { count, recordOf, type Shape } from '../../base/shape.ts';
 import { DamagedError } from '../../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 import { batchesOfSlice } from '../../storage/slices/slice-batches.ts';
@@ -22,6 +23,7 @@ const Kind = { batch: 1, base: 2, slice: 3 } as const;
 const HEADER_BYTES = 5;
 
 export type TabletSpan = Pick<TabletView, 'id' | 'slotFirst' | 'slotLast' | 'sections'>;
+export const tabletSpan: Shape<TabletSpan> = recordOf({ id: count, slotFirst: count, slotLast: count });
 
 export interface SliceRecord {
   /** Not `slice`, which a write batch has too, as every buffer does. */

@@ -2,6 +2,7 @@
  * Reads tablets for a backup: their keys part by part, and their applied log. A request says where to go on, so any replica can
  * answer it.
  */
+import { count, finite, flag, listOf, optional, recordOf, type TypeOf, text, where } from '../../base/shape.ts';
 import { type Entry, EntryType } from '../../raft/types.ts';
 import { unlessCold, withoutStalls } from '../../storage/cold-reads.ts';
 import { type ByteKey, common, type KeyRange } from '../../storage/ordered-store.ts';
@@ -16,7 +17,7 @@ import type { LogKeeper, ReadableLog } from './log-keeper.ts';
 import { type Answer, isRetriable, malformed, NO_DATA, unavailable } from './messages.ts';
 import { RESTORING_TEXT } from './records.ts';
 import { type BackupNode, inTime, type Requests } from './requests.ts';
-import type { Cut } from './seal.ts';
+import { type Cut, cut } from './seal.ts';
 import { batchRecords, sliceRecords } from './stream.ts';
 
 const PARTS_MAX = 8;
@@ -24,14 +25,15 @@ const LOG_BYTES_MAX = 2 * 1_048_576;
 const LOGS_BYTES_MAX = 32 * 1_048_576;
 const REPLICA_PATIENCE_MS = 20_000;
 
-export interface BaseRequest {
-  readonly tablet: TabletId;
-  readonly from: ByteKey;
+const baseRequest = recordOf({
+  tablet: count,
+  from: text,
   /** How far the stream has the log. An older state would undo those entries. */
-  readonly index: number;
+  index: count,
   /** A node of release 0.6 sends slices only if it is told so. */
-  readonly takesSlices: true;
-}
+  takesSlices: where(flag, Boolean),
+});
+export type BaseRequest = TypeOf<typeof baseRequest>;
 
 export interface BaseResult {
   /** What was applied when reading began. */
@@ -40,10 +42,9 @@ export interface BaseResult {
   readonly next: ByteKey | null;
 }
 
-export interface LogRequest {
-  readonly after: Cut;
-  readonly through?: number | undefined;
-}
+const LOG_FIELDS = { after: cut, through: optional(count) };
+const logRequest = recordOf(LOG_FIELDS);
+export type LogRequest = TypeOf<typeof logRequest>;
 
 /** Null: the log does not reach back that far. */
 export type LogResult = {
@@ -53,19 +54,20 @@ export type LogResult = {
   readonly handover?: Handover;
 } | null;
 
-type LogPart = LogRequest & { readonly bytes_max: number };
+const logPart = recordOf({ ...LOG_FIELDS, bytes_max: finite });
+type LogPart = TypeOf<typeof logPart>;
 
 const NO_LOG: Answer<LogResult> = { result: null, data: NO_DATA };
 
 export function serveTabletReads(requests: Requests, logs: LogKeeper, isRestoring: () => boolean): void {
   const { node } = requests;
-  requests.serve('base', (request: BaseRequest) => {
+  requests.serve('base', baseRequest, (request) => {
     // A restore brings keys past the log, so the log would not complete a base that began now.
     if (isRestoring() && request.tablet !== METADATA_TABLET) throw unavailable(RESTORING_TEXT);
     return readBase(node, request);
   });
-  requests.serve('log', (request: LogPart) => readLog(node, logs, request));
-  requests.serve('logs', async (wanted: LogRequest[]) => {
+  requests.serve('log', logPart, (request) => readLog(node, logs, request));
+  requests.serve('logs', listOf(logRequest), async (wanted) => {
     const bytes_max = Math.min(LOG_BYTES_MAX, LOGS_BYTES_MAX / wanted.length);
     const answers = await Promise.all(wanted.map((request) => findLog(requests, logs, { ...request, bytes_max })));
     let bytes = 0;
@@ -147,7 +149,7 @@ async function readBase(node: BackupNode, request: BaseRequest): Promise<Answer<
   // Readers go through the metadata key by key in any case.
   const isSliced = tablet !== METADATA_TABLET;
   const parts: Buffer[] = [];
-  let next: ByteKey | null = String(from);
+  let next: ByteKey | null = from;
   for (let bytes = 0; next !== null && parts.length < PARTS_MAX && bytes < PARTS_MAX * SNAPSHOT_CHUNK_BYTES;) {
     const lo: ByteKey = next;
     const part: Part = await withoutStalls(overlay.coldReads, (waits) =>

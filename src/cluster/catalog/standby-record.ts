@@ -2,8 +2,8 @@
  * What the catalog says about a cluster's part in a pair of regions (docs/internals/standby.md). A cluster without this record is a
  * primary of generation 0.
  */
+import { anything, count, finite, flag, listOf, optional, recordOf, type TypeOf, text } from '../../base/shape.ts';
 import type { Transaction } from '../../tablet/operation.ts';
-import type { Slot, SlotSpan } from '../view.ts';
 import { TransactionRecords } from './catalog-store.ts';
 
 export const STANDBY_SECTION = 'standby';
@@ -22,25 +22,29 @@ export const STANDBY_KEY = 'state';
 export type Phase = 'copying' | 'following' | 'promoting' | 'primary' | 'demoting' | 'demoted';
 
 /** A restore point in the target that is followed. */
-export interface Point {
+export const point = recordOf({
   /** The name of its seal. */
-  readonly seal: string;
-  readonly time_ms: number;
+  seal: text,
+  time_ms: finite,
   /** Of the cluster that has made it. */
-  readonly clusterId: string;
-  readonly generation: number;
+  clusterId: text,
+  generation: count,
   /** Where the log of that cluster's metadata ended. */
-  readonly metadataIndex: number;
+  metadataIndex: count,
   /** The highest term of its tablets. */
-  readonly term: number;
+  term: count,
   /** What `SqlFollower.stage` has given. */
-  readonly sql: unknown;
-}
+  sql: anything,
+});
+export type Point = TypeOf<typeof point>;
 
-export interface NewTablet extends SlotSpan {
+export const newTablet = recordOf({
+  slotFirst: count,
+  slotLast: count,
   /** The first slots of its later sections. */
-  readonly sections?: readonly Slot[] | undefined;
-}
+  sections: optional(listOf(count)),
+});
+export type NewTablet = TypeOf<typeof newTablet>;
 
 /** The way from one restore point to a later one. All of it is staged in this cluster before any of it is applied. */
 export interface Step {
@@ -59,19 +63,20 @@ export interface Step {
   readonly tablets?: readonly NewTablet[] | undefined;
 }
 
-export interface PromotionRequest {
+export const promotionRequest = recordOf({
   /** What is left in the target is applied first. */
-  readonly catchesUp: boolean;
+  catchesUp: flag,
   /** The target is marked, which tells the old primary. */
-  readonly marks: boolean;
+  marks: flag,
   /** It is withdrawn unless it can catch up. */
-  readonly isAllOrNothing?: boolean;
+  isAllOrNothing: optional(flag),
   /** With `isAllOrNothing`: it is withdrawn after seconds. A follower of release 0.6 ignores this, and waits for a minute. */
-  readonly failsFast?: boolean;
+  failsFast: optional(flag),
   /** Its mark makes the old primary refuse writes. Release 0.6 left this out, and its marks may be those of drills. */
-  readonly demotes?: boolean;
-  readonly time_ms: number;
-}
+  demotes: optional(flag),
+  time_ms: finite,
+});
+export type PromotionRequest = TypeOf<typeof promotionRequest>;
 
 export interface PromotionRecord extends PromotionRequest {
   /** False when a primary only takes its own demotion back. */

@@ -1,5 +1,7 @@
 /** The leader of the metadata passes a request of a standby's step, or of a whole restore, on to the leaders of the sections. */
+
 import { describeError } from '../../base/errors.ts';
+import { count, finite, flag, listOf, optional, recordOf, type TypeOf } from '../../base/shape.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { malformed, NO_DATA, unavailable } from '../backup/messages.ts';
 import type { Requests } from '../backup/requests.ts';
@@ -8,15 +10,16 @@ import { readMetadata } from '../metadata/metadata.ts';
 import { sectionsOf } from '../view.ts';
 import { CATALOG } from './chunk-queue.ts';
 import { cutInto } from './chunks.ts';
-import type { ApplyRequest, SectionRequest, Share } from './section-requests.ts';
+import { type ApplyRequest, type SectionRequest, share } from './section-requests.ts';
 
-export interface StageRequest {
-  readonly step: number;
-  readonly round: number;
-  readonly shares: readonly Share[];
+export const stageRequest = recordOf({
+  step: count,
+  round: finite,
+  shares: listOf(share),
   /** The sections take the bases as files. */
-  readonly takesFiles?: boolean;
-}
+  takesFiles: optional(flag),
+});
+export type StageRequest = TypeOf<typeof stageRequest>;
 
 /** In order of slots. */
 export function sectionsIn(transaction: Transaction): TabletSpan[] {

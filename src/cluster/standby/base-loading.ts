@@ -11,7 +11,9 @@
  * every snapshot that was read earlier. All of it happens in one term, so there is no other sender. A replica that joins later begins
  * with a snapshot.
  */
+
 import { FolkmootError } from '../../base/errors.ts';
+import { count, finite, listOf, recordOf, type TypeOf } from '../../base/shape.ts';
 import { DamagedError } from '../../storage/errors.ts';
 import { membersOf } from '../../tablet/conf-state-codec.ts';
 import type { Transaction } from '../../tablet/operation.ts';
@@ -19,12 +21,11 @@ import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { isRetriable, unavailable } from '../backup/messages.ts';
 import { inTime, type Requests } from '../backup/requests.ts';
-import type { TabletSpan } from '../backup/stream.ts';
+import { type TabletSpan, tabletSpan } from '../backup/stream.ts';
 import { ledTablet, transact } from '../backup/transact.ts';
 import { delay } from '../metadata/group.ts';
 import { METADATA_TABLET, readMetadata } from '../metadata/metadata.ts';
 import { isOwnKeyOfTablet, slotRanges } from '../routing/key-spaces.ts';
-import type { TabletId } from '../view.ts';
 import { beginsBase, chunksOfSlice, endOf, newSlices, splitShare } from './base-parts.ts';
 import { ChunkQueue } from './chunk-queue.ts';
 import { applyChunk, cutInto, keysOf } from './chunks.ts';
@@ -39,14 +40,18 @@ export interface RoundRequest {
   readonly round: number;
 }
 
-interface TakeRequest extends RoundRequest {
-  readonly replica: number;
-  readonly term: number;
+const takeRequest = recordOf({
+  span: tabletSpan,
+  step: count,
+  round: finite,
+  replica: count,
+  term: count,
   /** The leader had the slices before this entry. */
-  readonly index: number;
+  index: count,
   /** Of the slices, which follow each other in the request's data. */
-  readonly lengths: readonly number[];
-}
+  lengths: listOf(count),
+});
+type TakeRequest = TypeOf<typeof takeRequest>;
 
 export class BaseLoading {
   readonly #requests: Requests;
@@ -55,14 +60,14 @@ export class BaseLoading {
 
   constructor(requests: Requests) {
     this.#requests = requests;
-    requests.serve('base-replicas', async (id: TabletId) => ({
+    requests.serve('base-replicas', count, async (id) => ({
       result: await transact(ledTablet(requests.node, METADATA_TABLET), (transaction) => {
         const record = readMetadata(transaction).tablets.get(id);
         if (record === undefined) throw unavailable(`tablet ${id} has been split or merged`);
         return [...record.replicas, ...record.confirmed];
       }),
     }));
-    requests.serve('base-take', async (request: TakeRequest, data) => ({
+    requests.serve('base-take', takeRequest, async (request, data) => ({
       result: await this.#takeAsFollower(request, cutInto(data, request.lengths)),
     }));
   }

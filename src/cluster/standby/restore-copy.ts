@@ -3,41 +3,41 @@
  * and `publish` (backup/restore-steps.ts). Each may be repeated, and may come late.
  */
 
+import { count, finite, listOf, optional, recordOf, type TypeOf, text, where } from '../../base/shape.ts';
 import type { Transaction } from '../../tablet/operation.ts';
-import { malformed, unavailable } from '../backup/messages.ts';
+import { unavailable } from '../backup/messages.ts';
 import { BACKUP_SECTION, RESTORE_KEY, type RestoreCopy, type RestoreRecord } from '../backup/records.ts';
 import type { Requests } from '../backup/requests.ts';
 import { displaced } from '../backup/restore-steps.ts';
 import { ledTablet, transact } from '../backup/transact.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { raiseCatalogVersion, readVersion, TransactionRecords } from '../catalog/catalog-store.ts';
-import type { NewTablet } from '../catalog/standby-record.ts';
+import { newTablet } from '../catalog/standby-record.ts';
 import { type ClusterRecord, METADATA_TABLET, putCluster, readMetadata } from '../metadata/metadata.ts';
 import { isZoneList, zoneOrderOf } from '../metadata/zone-order.ts';
 import { SLOT_COUNT } from '../view.ts';
-import { applySections, partsOf, type StageRequest, sectionsIn, stageSections } from './all-sections.ts';
+import { applySections, partsOf, sectionsIn, stageSections } from './all-sections.ts';
 import { replaceTablets } from './followed-metadata.ts';
 import { withInheritedZones } from './inherited-zones.ts';
+import { share } from './section-requests.ts';
 
 /** A restore has tablets of its own, whose ids keep other requests out. The steps of a standby count from 1. */
 const STEP = 0;
 
 /** All but the number are of the backup. */
-export interface TabletsRequest {
-  readonly number: number;
-  readonly tablets: readonly NewTablet[];
+const tabletsRequest = recordOf({
+  number: count,
+  tablets: where(listOf(newTablet), (tablets) => tablets.at(-1)?.slotLast === SLOT_COUNT - 1),
   /** The highest of its tablets. */
-  readonly term: number;
+  term: count,
   /** As its cluster was formed. */
-  readonly tabletCount: number;
+  tabletCount: where(count, (tablets) => tablets > 0),
   /** Left out unless its cluster preferred several zones. */
-  readonly preferredZones?: readonly string[] | undefined;
-}
+  preferredZones: optional(where(listOf(text), isZoneList)),
+});
+export type TabletsRequest = TypeOf<typeof tabletsRequest>;
 
-export interface RestoreRound {
-  readonly number: number;
-  readonly round: number;
-}
+const ROUND = { number: count, round: finite };
 
 export function serveRestoreCopy(requests: Requests, catalog: ClusterCatalog): void {
   const { node } = requests;
@@ -61,10 +61,8 @@ export function serveRestoreCopy(requests: Requests, catalog: ClusterCatalog): v
 
   requests.serve(
     'restore-tablets',
-    async ({ number, tablets, term, tabletCount, preferredZones = [] }: TabletsRequest) => {
-      if (!(tabletCount > 0) || tablets?.at(-1)?.slotLast !== SLOT_COUNT - 1)
-        throw malformed('the restore names no tablets');
-      if (!isZoneList(preferredZones)) throw malformed('the preferred zones are no list of names');
+    tabletsRequest,
+    async ({ number, tablets, term, tabletCount, preferredZones = [] }) => {
       // Only the fences of the old tablets reach a leader that is cut off from the metadata, so they stay until all doors are closed.
       await enforce(await on(number, (transaction) => readVersion(transaction, BACKUP_SECTION)));
       const { rounds, version } = await on(number, (transaction, copy, put) => {
@@ -81,7 +79,7 @@ export function serveRestoreCopy(requests: Requests, catalog: ClusterCatalog): v
       return { result: rounds };
     },
   );
-  requests.serve('restore-stage', async (request: RestoreRound & Pick<StageRequest, 'shares'>, data) => {
+  requests.serve('restore-stage', recordOf({ ...ROUND, shares: listOf(share) }), async (request, data) => {
     const { number, round, shares } = request;
     const parts = partsOf(request, data);
     await stageSections(requests, await sectionsOf(number), { step: STEP, round, shares, takesFiles: true }, parts);
@@ -90,7 +88,7 @@ export function serveRestoreCopy(requests: Requests, catalog: ClusterCatalog): v
     await on(number, (_transaction, copy, put) => rounds > copy.rounds && put({ ...copy, rounds }));
     return { result: null };
   });
-  requests.serve('restore-apply', async ({ number, round }: RestoreRound) => {
+  requests.serve('restore-apply', recordOf(ROUND), async ({ number, round }) => {
     const common = { step: STEP, needsGap: false, isStaged: false, sealedRound: round };
     const work = (await sectionsOf(number)).map((span) => ({ ...common, span }));
     return { result: await applySections(requests, work) };

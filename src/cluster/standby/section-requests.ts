@@ -1,10 +1,11 @@
 /** What the leader of a tablet does for one of its sections, on a standby or in a whole restore. Every request may be repeated, and may come late. */
+import { count, finite, flag, listOf, optional, recordOf, type TypeOf } from '../../base/shape.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { FollowedWrites, Loader } from '../backup/loading.ts';
 import { unavailable } from '../backup/messages.ts';
 import type { Requests } from '../backup/requests.ts';
-import type { TabletSpan } from '../backup/stream.ts';
+import { tabletSpan } from '../backup/stream.ts';
 import { ledTablet, transact } from '../backup/transact.ts';
 import { BaseLoading } from './base-loading.ts';
 import { ChunkQueue } from './chunk-queue.ts';
@@ -13,30 +14,27 @@ import { applyChunk, cutInto } from './chunks.ts';
 /** A request applies chunks for so long, and then says that there are more. */
 const APPLY_MS_MAX = 1_000;
 
-export interface SectionRequest {
-  readonly span: TabletSpan;
-  readonly step: number;
-}
+const SECTION = { span: tabletSpan, step: count };
+const sectionRequest = recordOf(SECTION);
+export type SectionRequest = TypeOf<typeof sectionRequest>;
 
 /** The chunks of one round for one section, which follow each other in the request's data. */
-export interface Share {
-  readonly section: number;
-  readonly lengths: readonly number[];
-  readonly needsGap: boolean;
-}
+const SHARE = { section: finite, lengths: listOf(count), needsGap: flag };
+export const share = recordOf(SHARE);
+export type Share = TypeOf<typeof share>;
 
-export interface ApplyRequest extends SectionRequest {
-  readonly needsGap: boolean;
+const applyRequest = recordOf({
+  ...SECTION,
+  needsGap: flag,
   /** No more chunks will come. */
-  readonly isStaged: boolean;
+  isStaged: flag,
   /** This round has ended at a seal, so the bases that have begun up to it are complete. */
-  readonly sealedRound?: number | undefined;
-}
+  sealedRound: optional(finite),
+});
+export type ApplyRequest = TypeOf<typeof applyRequest>;
 
-interface StageHereRequest extends SectionRequest, Share {
-  readonly round: number;
-  readonly takesFiles?: boolean;
-}
+/** Only the last part of a round has a whole number. */
+const stageHereRequest = recordOf({ ...SECTION, ...SHARE, round: finite, takesFiles: optional(flag) });
 
 export function serveSections(requests: Requests, loaders: ReadonlyMap<string, Loader>): void {
   const { node } = requests;
@@ -72,7 +70,7 @@ export function serveSections(requests: Requests, loaders: ReadonlyMap<string, L
     return hasMore;
   };
 
-  requests.serve('standby-stage-here', async (request: StageHereRequest, data) => {
+  requests.serve('standby-stage-here', stageHereRequest, async (request, data) => {
     const { step, round, lengths, needsGap } = request;
     requireTermAbove(ledTablet(node, request.span.id), node.metadata.tablets.get(request.span.id)?.replaced?.term ?? 0);
     const chunks = cutInto(data, lengths);
@@ -80,7 +78,7 @@ export function serveSections(requests: Requests, loaders: ReadonlyMap<string, L
     else await on(request, (queue) => queue.add(step, round, chunks, needsGap), false);
     return { result: null };
   });
-  requests.serve('standby-apply-here', async (request: ApplyRequest) => {
+  requests.serve('standby-apply-here', applyRequest, async (request) => {
     const end_ms = node.clock.monotonic_ms() + APPLY_MS_MAX;
     // Committed by itself: reads on the leader see chunks that are in flight, and gaps only once they are applied.
     await on(request, (queue) => (request.needsGap || queue.needsGap(request.step)) && queue.openGap(request.step));
@@ -89,12 +87,12 @@ export function serveSections(requests: Requests, loaders: ReadonlyMap<string, L
     return { result: hasMore };
   });
   // Behind every write that was evaluated so far, and before any late one of a step.
-  requests.serve('standby-close-here', async (request: SectionRequest) => {
+  requests.serve('standby-close-here', sectionRequest, async (request) => {
     await on(request, (queue) => queue.begin(request.step));
     return { result: null };
   });
   // Always a new term, with which the doors forget what they have derived from the keys.
-  requests.serve('standby-renew-here', async (request: SectionRequest & { above: number }) => {
+  requests.serve('standby-renew-here', recordOf({ ...SECTION, above: count }), async (request) => {
     const cursor = await on(request, (queue) => queue.cursor);
     if (cursor.step === request.step)
       requireTermAbove(ledTablet(node, request.span.id), Math.max(request.above, cursor.term));

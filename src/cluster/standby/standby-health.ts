@@ -1,5 +1,6 @@
 /** How a standby is doing, as a pure function of its records and the time. `status`, `doctor`, the console and the metrics go by this. */
-import type { Failure } from '../backup/schedules.ts';
+import { finite, flag, oneOf, optional, orNull, recordOf, type TypeOf, text } from '../../base/shape.ts';
+import { isFailure } from '../backup/schedules.ts';
 import { describeSupersession, type PromotionMark } from '../backup/supersession.ts';
 import type { Phase, StandbyRecord } from '../catalog/standby-record.ts';
 import { hasOwnData } from './transitions.ts';
@@ -35,27 +36,29 @@ const WAITS = {
 
 export type WaitKind = keyof typeof WAITS;
 
-export interface Wait {
-  readonly what: WaitKind;
+const wait = recordOf({
+  what: oneOf(...(Object.keys(WAITS) as WaitKind[])),
   /** May be empty. */
-  readonly detail: string;
-  readonly since_ms: number;
-}
+  detail: text,
+  since_ms: finite,
+});
+export type Wait = TypeOf<typeof wait>;
 
 /** What the follower says about itself. */
-export interface FollowerNote {
-  readonly target: string;
-  readonly delay_ms: number;
+export const followerNote = recordOf({
+  target: text,
+  delay_ms: finite,
   /** The `--backup-to` of its node, which a planned switch has the old primary follow. */
-  readonly backupTo: string | null;
+  backupTo: orNull(text),
   /** Of a long step, in words. */
-  readonly progress: string;
+  progress: text,
   /** The target had nothing new at its last look, and no step has begun since. */
-  readonly isIdle: boolean;
+  isIdle: flag,
   /** Of a follower that has not advanced for a while. */
-  readonly wait?: Wait | undefined;
-  readonly failure: Failure | null;
-}
+  wait: optional(wait),
+  failure: orNull(isFailure),
+});
+export type FollowerNote = TypeOf<typeof followerNote>;
 
 export interface StoredNote extends FollowerNote {
   readonly time_ms: number;

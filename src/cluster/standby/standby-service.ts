@@ -2,7 +2,9 @@
  * A node's part in following and promotion. The follower and the commands (`src/backup/standby/`) ask the leader of the metadata, which
  * checks each request against the record and passes it on to the leaders of the tablets.
  */
+
 import { FolkmootError } from '../../base/errors.ts';
+import { anything, count, flag, orNull, recordOf, type Shape, type TypeOf } from '../../base/shape.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import type { BackupService } from '../backup/backup-service.ts';
 import { unavailable } from '../backup/messages.ts';
@@ -23,15 +25,30 @@ import { clusterVersionOf } from '../cluster-version.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { SlotRouter } from '../routing/slot-router.ts';
 import type { Slot } from '../view.ts';
-import { applySections, askSections, partsOf, type StageRequest, sectionsIn, stageSections } from './all-sections.ts';
+import {
+  applySections,
+  askSections,
+  partsOf,
+  type StageRequest,
+  sectionsIn,
+  stageRequest,
+  stageSections,
+} from './all-sections.ts';
 import { CATALOG, ChunkQueue } from './chunk-queue.ts';
 import { cutInto } from './chunks.ts';
 import { applyCatalogChunks, checkStagedUsers, divideSections, replaceTablets } from './followed-metadata.ts';
 import { Gaps } from './gaps.ts';
 import { serveRestoreCopy } from './restore-copy.ts';
 import { type ApplyRequest, serveSections } from './section-requests.ts';
-import { type FollowerNote, NOTE_KEY, type StandbyHealth, type StoredNote, standbyHealth } from './standby-health.ts';
-import { type Change, changed, FIRST_PRIMARY } from './transitions.ts';
+import {
+  type FollowerNote,
+  followerNote,
+  NOTE_KEY,
+  type StandbyHealth,
+  type StoredNote,
+  standbyHealth,
+} from './standby-health.ts';
+import { type Change, changed, FIRST_PRIMARY, standbyChange } from './transitions.ts';
 
 export interface StandbyState {
   readonly record: StandbyRecord;
@@ -44,16 +61,15 @@ export interface StandbyState {
   readonly clusterVersion: number;
 }
 
-export interface StateRequest {
+const stateRequest = recordOf({
   /** It does not wait until all nodes have the record, so no step may rest on the answer. */
-  readonly isPeek: boolean;
-}
+  isPeek: flag,
+});
+export type StateRequest = TypeOf<typeof stateRequest>;
 
 /** Before the step is staged, a first copy applies the chunks of the sections whose bases were complete in that round. */
-export interface EarlyApply {
-  readonly step: number;
-  readonly sealedRound: number;
-}
+const earlyApply = recordOf({ step: count, sealedRound: count });
+export type EarlyApply = TypeOf<typeof earlyApply>;
 
 const ALL_GAPS = { hasGap: () => true };
 
@@ -93,18 +109,21 @@ export class StandbyService {
     });
     serveRestoreCopy(requests, catalog);
     serveSections(requests, requests.loaders);
-    const serve = <Args>(name: string, handler: (args: Args, data: Buffer) => Promise<unknown>): void =>
-      requests.serve(name, async (args: Args, data) => ({ result: (await handler(args, data)) ?? null }));
-    serve('standby-record', async () => standbyRecordOf(catalog));
-    serve('standby-state', (request: StateRequest | null) => this.#state(request?.isPeek));
-    serve('standby-note', (note: FollowerNote) => this.#transact((transaction) => putNote(transaction, note)));
-    serve('standby-change', (change: Change) => this.#change(change));
+    const serve = <Args>(
+      name: string,
+      shape: Shape<Args>,
+      handler: (args: Args, data: Buffer) => Promise<unknown>,
+    ): void => requests.serve(name, shape, async (args, data) => ({ result: (await handler(args, data)) ?? null }));
+    serve('standby-record', anything, async () => standbyRecordOf(catalog));
+    serve('standby-state', orNull(stateRequest), (request) => this.#state(request?.isPeek));
+    serve('standby-note', followerNote, (note) => this.#transact((transaction) => putNote(transaction, note)));
+    serve('standby-change', standbyChange, (change) => this.#change(change));
     // The same under a name of its own, for the audit log.
-    serve('standby-command', (change: Change) => this.#change(change));
-    serve('standby-stage', (request: StageRequest, data) => this.#stage(request, data));
-    serve('standby-apply', (step: number) => this.#apply(step));
-    serve('standby-apply-early', ({ step, sealedRound }: EarlyApply) => this.#apply(step, sealedRound));
-    serve('standby-close', (steps: number) => this.#close(steps));
+    serve('standby-command', standbyChange, (change) => this.#change(change));
+    serve('standby-stage', stageRequest, (request, data) => this.#stage(request, data));
+    serve('standby-apply', count, (step) => this.#apply(step));
+    serve('standby-apply-early', earlyApply, ({ step, sealedRound }) => this.#apply(step, sealedRound));
+    serve('standby-close', count, (steps) => this.#close(steps));
   }
 
   /** Undefined for a cluster that has always been a primary, and knows of none in its place. */

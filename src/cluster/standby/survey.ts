@@ -1,6 +1,7 @@
 /** What a cluster finds out about its targets and its SQL before its role changes. look-ahead.ts judges it. */
+
 import type { Obstacle } from '../../base/obstacles.ts';
-import { count, finite, flag, optional, orNull, recordOf, type Shape, text } from '../../base/shape.ts';
+import { count, finite, flag, oneOf, optional, orNull, recordOf, type Shape, text } from '../../base/shape.ts';
 
 export interface TargetsRequest {
   /** Tries the node's `--backup-to`. An answer that is at most so old will do. */
@@ -17,8 +18,10 @@ export interface TargetsRequest {
 export type RegionOperation = 'switch' | 'promotion' | 'rehearsal' | 'follow';
 
 export interface SurveyRequest {
-  readonly targets?: TargetsRequest;
-  readonly sql?: { readonly operation: RegionOperation; readonly listsFiles: boolean; readonly wait_ms: number };
+  readonly targets?: TargetsRequest | undefined;
+  readonly sql?:
+    | { readonly operation: RegionOperation; readonly listsFiles: boolean; readonly wait_ms: number }
+    | undefined;
 }
 
 export interface Promoted {
@@ -77,6 +80,13 @@ export const isTargetsRequest: Shape<TargetsRequest> = recordOf({
   named: optional(text),
   readsMark: optional(flag),
   wait_ms: count,
+});
+
+export const isSurveyRequest: Shape<SurveyRequest> = recordOf({
+  targets: optional(isTargetsRequest),
+  sql: optional(
+    recordOf({ operation: oneOf('switch', 'promotion', 'rehearsal', 'follow'), listsFiles: flag, wait_ms: count }),
+  ),
 });
 
 const PROMOTED = { clusterId: text, generation: count };

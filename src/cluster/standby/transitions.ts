@@ -2,30 +2,60 @@
  * How the record of a standby changes, as pure functions. Each change may be asked for twice, and by a follower or command that was
  * replaced long ago, so it names the number of steps that it has seen.
  */
+
 import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import {
+  anyOf,
+  anything,
+  count,
+  flag,
+  listOf,
+  oneOf,
+  optional,
+  recordOf,
+  type TypeOf,
+  text,
+} from '../../base/shape.ts';
 import { malformed, unavailable } from '../backup/messages.ts';
 import type { PromotionRecord, PromotionRequest, StandbyRecord, Step } from '../catalog/standby-record.ts';
+import { newTablet, point, promotionRequest } from '../catalog/standby-record.ts';
 
-type StepPlan = Pick<Step, 'to' | 'isCopy' | 'sections' | 'tablets'>;
+/** The part of a `Step` that is known before it begins. */
+const stepPlan = recordOf({
+  to: point,
+  isCopy: flag,
+  sections: optional(listOf(count)),
+  tablets: optional(listOf(newTablet)),
+});
+type StepPlan = TypeOf<typeof stepPlan>;
 
-export type Change = { readonly steps: number } & (
-  | { readonly type: 'begin'; readonly step: StepPlan }
-  | { readonly type: 'replace-tablets' }
-  | { readonly type: 'progress'; readonly rounds: number }
-  | { readonly type: 'staged'; readonly sql: unknown }
-  | { readonly type: 'give-up' }
-  | { readonly type: 'finish' }
-  | { readonly type: 'enforced' }
-  | { readonly type: 'request-promotion'; readonly request: PromotionRequest }
-  | { readonly type: 'promoting'; readonly shortfall: string }
-  | { readonly type: 'promoted' }
-  | { readonly type: 'marked' }
-  | { readonly type: 'demoting'; readonly isSelfDemoted?: boolean }
-  | { readonly type: 'demoted' }
-  | { readonly type: 'take-back' }
-  | ({ readonly type: 'follow' } & Pick<StandbyRecord, 'target' | 'isTargetNamed' | 'primaryId' | 'generation'>)
+const steps = count;
+export const standbyChange = anyOf(
+  recordOf({ steps, type: oneOf('begin'), step: stepPlan }),
+  recordOf({ steps, type: oneOf('replace-tablets') }),
+  recordOf({ steps, type: oneOf('progress'), rounds: count }),
+  recordOf({ steps, type: oneOf('staged'), sql: anything }),
+  recordOf({ steps, type: oneOf('give-up') }),
+  recordOf({ steps, type: oneOf('finish') }),
+  recordOf({ steps, type: oneOf('enforced') }),
+  recordOf({ steps, type: oneOf('request-promotion'), request: promotionRequest }),
+  recordOf({ steps, type: oneOf('promoting'), shortfall: text }),
+  recordOf({ steps, type: oneOf('promoted') }),
+  recordOf({ steps, type: oneOf('marked') }),
+  recordOf({ steps, type: oneOf('demoting'), isSelfDemoted: optional(flag) }),
+  recordOf({ steps, type: oneOf('demoted') }),
+  recordOf({ steps, type: oneOf('take-back') }),
+  recordOf({
+    steps,
+    type: oneOf('follow'),
+    target: text,
+    isTargetNamed: optional(flag),
+    primaryId: optional(text),
+    generation: count,
+  }),
 );
+export type Change = TypeOf<typeof standbyChange>;
 
 export const FIRST_PRIMARY: StandbyRecord = {
   phase: 'primary',

@@ -1,4 +1,17 @@
 /** What the backup and restore commands ask a node about SQL. LSNs are decimal text, as JSON has no 64-bit integers. */
+import {
+  anyOf,
+  count,
+  dictionaryOf,
+  finite,
+  listOf,
+  optional,
+  orNull,
+  recordOf,
+  type Shape,
+  type TypeOf,
+  text,
+} from '../../base/shape.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { GroupId } from '../group/group-record.ts';
 
@@ -6,6 +19,9 @@ import type { GroupId } from '../group/group-record.ts';
 export const PIECE_BYTES = 8 * 1024 * 1024;
 /** A call that waits for longer work answers after this time, and is repeated. */
 export const POLL_MS = 1_000;
+
+/** The arguments of a call that has none. */
+export const NONE = recordOf({});
 
 /** A restore point in the primary's log. It counts only once a `PrimaryState` of the same reign was read after it. */
 export interface SqlMark {
@@ -24,18 +40,19 @@ export interface SqlMarks extends SqlMark {
 }
 
 /** What recovery has to know of the server that a backup was taken from. */
-export interface SourceServer {
-  readonly systemIdentifier: string;
-  readonly version: number;
-  readonly segmentBytes: number;
-  readonly timeline: number;
+const sourceServer = recordOf({
+  systemIdentifier: text,
+  version: count,
+  segmentBytes: count,
+  timeline: count,
   /** The timeline's history file. */
-  readonly history: string;
-  readonly recoverySettings: Readonly<Record<string, string>>;
-  readonly databases: readonly string[];
+  history: text,
+  recoverySettings: dictionaryOf(text),
+  databases: listOf(text),
   /** Oids. */
-  readonly tablespaces: readonly string[];
-}
+  tablespaces: listOf(text),
+});
+export type SourceServer = TypeOf<typeof sourceServer>;
 
 export interface PrimaryState {
   readonly server: SourceServer;
@@ -57,7 +74,8 @@ export interface GroupState {
 }
 
 /** What a piece of a backup is: the next bytes of one of the base's tar archives, or the log from an LSN on. */
-export type Content = { readonly archive: string } | { readonly lsn: string };
+export const content = anyOf(recordOf({ archive: text }), recordOf({ lsn: text }));
+export type Content = TypeOf<typeof content>;
 
 export interface BasePiece {
   /** Where recovery from this base begins. */
@@ -68,14 +86,15 @@ export interface BasePiece {
   readonly isLast: boolean;
 }
 
-export interface RecoveryPlan {
-  readonly server: SourceServer;
-  readonly restorePoint: string;
+const recoveryPlan = recordOf({
+  server: sourceServer,
+  restorePoint: text,
   /** Of base and log together. */
-  readonly bytes: number;
+  bytes: finite,
   /** Only this database is wanted, beside those that the group has. */
-  readonly database?: { readonly name: string; readonly as: string } | undefined;
-}
+  database: optional(recordOf({ name: text, as: text })),
+});
+export type RecoveryPlan = TypeOf<typeof recoveryPlan>;
 
 /** Arguments and result of each. All can be repeated. Those about a stage go to one node throughout. */
 export interface SqlCalls {
@@ -98,6 +117,19 @@ export interface SqlCalls {
   'sql-adopt': [{ id: string; epoch: number }, null];
 }
 
+export const SQL_ARGUMENTS: ArgumentsOf<SqlCalls> = {
+  'sql-group': NONE,
+  'sql-primary': NONE,
+  'sql-log': recordOf({ timeline: count, from: text, bytes: count }),
+  'sql-base': recordOf({ id: text, index: count }),
+  'sql-check': recoveryPlan,
+  'sql-set': recordOf({ name: text, value: orNull(text) }),
+  'sql-stage': recoveryPlan,
+  'sql-put': recordOf({ id: text, index: count, content }),
+  'sql-recover': recordOf({ id: text }),
+  'sql-adopt': recordOf({ id: text, epoch: count }),
+};
+
 export interface GroupsState {
   /** Without one that a move is making. */
   readonly groups: readonly GroupId[];
@@ -118,6 +150,18 @@ export interface SqlGroupsCalls {
   'sql-pause': [{ name: string }, null];
   'sql-go-on': [{ name: string; groups: readonly GroupId[] }, null];
 }
+
+export const GROUPS_ARGUMENTS: ArgumentsOf<SqlGroupsCalls> = {
+  'sql-groups': NONE,
+  'sql-add-group': recordOf({ count }),
+  'sql-list': recordOf({ group: count, databases: listOf(text) }),
+  'sql-pause': recordOf({ name: text }),
+  'sql-go-on': recordOf({ name: text, groups: listOf(count) }),
+};
+
+export type ArgumentsOf<Calls extends Record<keyof Calls, [unknown, unknown]>> = {
+  readonly [Name in keyof Calls]: Shape<Calls[Name][0]>;
+};
 
 export type HandlersOf<Calls extends Record<keyof Calls, [unknown, unknown]>> = {
   readonly [Name in keyof Calls]: (

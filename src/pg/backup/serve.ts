@@ -1,19 +1,30 @@
 /** Gives SQL its part in a node's backup service. A call is for the first group unless its arguments name another. */
 
 import { FolkmootError } from '../../base/errors.ts';
+import { count, optional, recordOf, type Shape, type TypeOf, where } from '../../base/shape.ts';
 import type { BackupService } from '../../cluster/backup/backup-service.ts';
 import { unavailable } from '../../cluster/backup/messages.ts';
 import type { Handler } from '../../cluster/backup/requests.ts';
 import { GROUP_DATABASE } from '../../postgres-rules/names.ts';
 import type { PostgresGroups } from '../databases/postgres-groups.ts';
+import { FEED_ARGUMENTS } from '../feed/feed-calls.ts';
 import { FeedService } from '../feed/feed-service.ts';
 import { FIRST_GROUP, type GroupId } from '../group/group-record.ts';
 import type { PostgresServer } from '../server/postgres-server.ts';
 import { PostgresError } from '../server/wire-client.ts';
-import type { SqlHandlers } from './calls.ts';
+import { GROUPS_ARGUMENTS, SQL_ARGUMENTS, type SqlHandlers } from './calls.ts';
 import { CaptureService } from './capture-service.ts';
 import { type ClientPause, GroupsService } from './groups-service.ts';
 import { RestoreService } from './restore-service.ts';
+
+const ARGUMENTS: Readonly<Record<string, Shape<object>>> = {
+  ...SQL_ARGUMENTS,
+  ...GROUPS_ARGUMENTS,
+  ...FEED_ARGUMENTS,
+  'sql-base-here': SQL_ARGUMENTS['sql-base'],
+};
+const addressee = recordOf({ group: optional(count) });
+type Addressed = TypeOf<typeof addressee>;
 
 interface Services {
   readonly capture: CaptureService;
@@ -45,9 +56,10 @@ export function serveSqlBackups(
     services.set(id, { capture, restore, handlers: { ...capture.handlers, ...restore.handlers } });
     return servicesOf(id);
   };
-  type Addressed = { readonly group?: GroupId };
-  const serve = (name: string, handler: Handler<never>): void =>
-    backup.serve(name, (args: never, data) => (async () => handler(args, data))().catch(rethrow));
+  const serve = (name: string, handler: Handler<never>): void => {
+    const shape = where(ARGUMENTS[name] as Shape<object>, addressee);
+    backup.serve(name, shape, (args, data) => Promise.try(handler, args as never, data).catch(rethrow));
+  };
   for (const name of Object.keys(servicesOf().handlers) as (keyof SqlHandlers)[]) {
     serve(name === 'sql-base' ? 'sql-base-here' : name, (args: Addressed, data) =>
       servicesOf(args.group).handlers[name](args as never, data),
