@@ -12,7 +12,7 @@ import { needs } from '../support/programs.ts';
 import { isConverted } from '../support/store-files.ts';
 import { withDoors } from '../support/with-doors.ts';
 
-const POLL = { timeout: 15_000, interval: 200 };
+const POLL = { timeout: DEADLINE_MS, interval: 200 };
 /** The samples have data of that version. */
 const POSTGRES_15 = '/usr/lib/postgresql/15/bin';
 const WITH_SQL = ['--postgres=on', `--postgres-bin=${POSTGRES_15}`];
@@ -39,13 +39,14 @@ async function rowsOf(cql: cassandra.Client, text: string): Promise<string[]> {
   return (await cql.execute(text)).rows.map((row) => row.values().join(' '));
 }
 
-/** Row 0 of the prices was written as 1.5 and then as 1.50, which up to 0.2 made two rows. */
+/** Row 0 of the prices was written as 1.5 and then as 1.50, which up to 0.2 made two rows. Their cells are merged. */
 async function expectOddRows({ cql }: Clients, release: number): Promise<void> {
+  const notes = release < 0.3 ? '1.5,1.50' : '1.50';
   const sources = ['prices WHERE k = 1 AND price = 1.500', 'prices WHERE tax = 1.500'];
   if (release >= 0.2) sources.push('by_tax WHERE k = 1 AND tax = 1.500 AND price = 1.500');
   for (const source of sources) {
     const read = () => rowsOf(cql, `SELECT n, tax, notes FROM ${ODD_KEYSPACE}.${source}`);
-    await expect.poll(read, { ...POLL, message: source }).toEqual(['0 1.50 1.5,1.50', '3 1.5 1.5', '4 1.50 1.50']);
+    await expect.poll(read, { ...POLL, message: source }).toEqual([`0 1.50 ${notes}`, '3 1.5 1.5', '4 1.50 1.50']);
   }
   for (const city of ['1.5', '1.50']) {
     const read = () => rowsOf(cql, `SELECT note FROM ${ODD_KEYSPACE}.homes WHERE k = 1 AND place = {city: '${city}'}`);
@@ -63,7 +64,7 @@ describe.skipIf(!hasPostgres15)(`samples${needs(hasPostgres15, 'PostgreSQL 15 of
     const sample = await unpackSample(name, ...WITH_SQL);
     const { nodes, members } = sample;
     const serve = (...some: (0 | 1 | 2)[]) =>
-      Promise.all(some.map((node) => nodes.start(node, members[node], members).ready(30_000)));
+      Promise.all(some.map((node) => nodes.start(node, members[node], members).ready(DEADLINE_MS)));
     await serve(0, 1);
     await expectContents(sample, members[0], 'folders');
     await asAdmin(members[1], (clients) => expectOddRows(clients, sample.release));
@@ -86,7 +87,7 @@ describe.skipIf(!hasPostgres15)(`samples${needs(hasPostgres15, 'PostgreSQL 15 of
     const sample = await unpackSample(name, ...WITH_SQL, '--superuser=admin', '--superuser-password=admin-secret');
     const { nodes, members, folder } = sample;
     rmSync(nodes.dataOf(0), { recursive: true });
-    await nodes.start(0, members[0], [members[0]]).ready(30_000);
+    await nodes.start(0, members[0], [members[0]]).ready(DEADLINE_MS);
     expect(await command(members[0], 'restore', join(folder, 'backup'))).toMatchObject({ code: 0 });
     await expectContents(sample, members[0], 'backup');
   });
