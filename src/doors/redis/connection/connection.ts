@@ -1,7 +1,7 @@
 /**
  * One client connection: takes requests off its bytes, sends each on its way, and writes the replies. Its parts: who it is
  * (connection/authentication.ts), what it may run (connection/admission.ts), when a command may start (order/command-order.ts), where it
- * goes (connection/dispatcher.ts), and the order of replies (connection/reply-queue.ts).
+ * goes (connection/dispatcher.ts), the order of replies (connection/reply-queue.ts), and its state (connection/connection-state.ts).
  *
  * Invariants:
  * 1. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that none is taken.
@@ -46,6 +46,7 @@ import type { OutputLimit } from '../server/output-limits.ts';
 import { type Command, CommandKind } from '../table/command-table.ts';
 import { Admission } from './admission.ts';
 import { Authentication, deniedText } from './authentication.ts';
+import { ConnectionState, flowOf, Stage } from './connection-state.ts';
 import { type DispatchContext, Dispatcher } from './dispatcher.ts';
 import type { ImmediateReads } from './immediate-reads.ts';
 import { Push, ReplyQueue } from './reply-queue.ts';
@@ -116,6 +117,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   readonly #authentication: Authentication;
   readonly #admission: Admission;
   readonly #dispatcher: Dispatcher;
+  readonly #state = new ConnectionState();
   readonly #replies = new ReplyQueue();
   readonly #share = new WindowShare(() => this.#wake());
   /** Undefined as long as it has never listened to anything. */
@@ -125,19 +127,12 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #heldBy: 'pause' | 'order' | undefined;
   /** As it was after the requests at hand had arrived. */
   #lease: LeaseState = 'held';
-  /** Requests that have arrived may be waiting to be taken. */
-  #paused = false;
-  #isReading = true;
   #waitsForTurn = false;
-  /** The client has closed its side. */
-  #ended = false;
   /** Set while input is taken: replies are written when it is over. */
   #taking = false;
   /** The physical database of the blocking command. */
   #blockedIn = 0;
   #skipReplies = 0;
-  #closing = false;
-  #closed = false;
   #aboveSoftLimitSince_ms: number | undefined;
 
   constructor(host: ConnectionContext, socket: Socket, kind: PortKind, now_ms: number) {
@@ -250,14 +245,14 @@ export class Connection implements DispatchContext, Waiter, Listener {
   // --- input
 
   #onData(chunk: Buffer): void {
-    if (this.#closing) return;
+    if (this.#state.isClosing) return;
     this.lastActive_ms = this.door.clock.wall_ms();
     const statistics = this.door.statistics;
     statistics.bytesIn += chunk.length;
     statistics.readsProcessed += 1;
     this.#host.memory.noteTraffic(chunk.length + this.#parser.heapBytes);
     // Many chunks may be kept for long.
-    this.#parser.push(this.#paused || this.blocked || this.#transaction.active ? unpooled(chunk) : chunk);
+    this.#parser.push(this.#state.isPaused || this.blocked || this.#transaction.active ? unpooled(chunk) : chunk);
     if (this.#parser.heldBytes > this.door.configuration.queryBytes_max) {
       this.door.logger.warn(
         { client: this.remote },
@@ -271,7 +266,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   /** It may be told while requests that have arrived still wait to be taken. */
   #onEnd(): void {
-    this.#ended = true;
+    this.#state.advanceTo(Stage.ended);
     this.#take();
   }
 
@@ -283,7 +278,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   /** Takes requests while there are any and the limits allow. */
   #take(): void {
     if (this.#taking) return;
-    while (!this.#closed) {
+    while (!this.#state.isClosed) {
       this.door.router.inBatch(this.#takeArrived);
       if (!this.#write()) return;
     }
@@ -311,7 +306,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
       this.#taking = false;
     }
     this.#regulate();
-    if (this.#ended) this.#endInput();
+    if (this.#state.stage === Stage.ended) this.#endInput();
   };
 
   /** Nothing is in flight, and nothing but its user's rights stands between a read and its reply. */
@@ -360,11 +355,13 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   #endInput(): void {
     if (this.blocked !== undefined) this.#abandonWait();
-    else if (!this.#paused) this.#closing = true;
+    else if (!this.#state.isPaused) this.#state.advanceTo(Stage.closing);
   }
 
   #mayTake(): boolean {
-    return !this.#isHeld() && this.blocked === undefined && !this.#closing && !this.#isFull() && !this.#waitsForTurn;
+    return (
+      !this.#isHeld() && this.blocked === undefined && !this.#state.isClosing && !this.#isFull() && !this.#waitsForTurn
+    );
   }
 
   #isHeld(): boolean {
@@ -397,21 +394,23 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   /** Back-pressure: the socket is not read while the node is behind. Who has not logged in gets no buffer either. */
   #regulate(): void {
-    this.#paused = (this.#isHeld() && this.blocked === undefined) || this.#waitsForTurn || this.#isFull();
-    const reads = this.#fitsWindow() && (!this.#paused || (this.#awaitsClient() && this.authenticated));
-    if (reads === this.#isReading) return;
-    this.#isReading = reads;
-    if (reads) this.#socket.resume();
+    const state = this.#state;
+    const isPaused = (this.#isHeld() && this.blocked === undefined) || this.#waitsForTurn || this.#isFull();
+    const awaitsClient = isPaused && this.#awaitsClient();
+    const wasReading = state.readsSocket;
+    state.flow = flowOf(isPaused, awaitsClient && this.authenticated, this.#fitsWindow(awaitsClient));
+    if (state.readsSocket === wasReading) return;
+    if (state.readsSocket) this.#socket.resume();
     else this.#socket.pause();
   }
 
   /** Others are not made to wait for a connection that may itself wait for ever. */
-  #fitsWindow(): boolean {
+  #fitsWindow(awaitsClient: boolean): boolean {
     const { window } = this.#host.memory;
     const parser = this.#parser;
     // Until EXEC, a transaction is like one request that is still arriving.
     const arrived_bytes = parser.heldBytes + this.#transaction.queuedBytes;
-    if (this.blocked === undefined && !parser.isStranger && !this.#closed && !(this.#paused && this.#awaitsClient()))
+    if (this.blocked === undefined && !parser.isStranger && !this.#state.isClosed && !awaitsClient)
       return window.mayRead(this.#share, this.#unansweredBytes(), arrived_bytes, parser.missingBytes);
     window.leave(this.#share);
     return true;
@@ -524,7 +523,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     this.blocked = new BlockedCommand(this, command, request, slot, (bytes) => {
       this.blocked = undefined;
       this.lastActive_ms = this.door.clock.wall_ms();
-      if (bytes.length === 0) this.#closing = true;
+      if (bytes.length === 0) this.#state.advanceTo(Stage.closing);
       if (bytes === SWAPPED) this.#blockAgain(command, request, reply);
       else reply.finishWith(bytes);
     });
@@ -538,7 +537,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #blockAgain(command: ConnectionCommand, request: Request, reply: PendingReply): void {
     const slot = commonSlot(command, request, this.physicalDatabase);
     const refusal = slot === CROSS_SLOT ? crossSlotText(this) : this.refusalOf(command, request);
-    if (this.#closing || this.#ended) reply.finishWith(Constant.empty);
+    if (this.#state.stage !== Stage.open) reply.finishWith(Constant.empty);
     else if (refusal !== undefined) reply.finishError(refusal);
     else this.block(command, request, slot, reply);
   }
@@ -608,14 +607,14 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   #queue(pushed: Push): Push {
     // Its user may have lost the right to hear it, and it closes only when its queue is empty.
-    if (this.#closing) return pushed;
+    if (this.#state.isClosing) return pushed;
     this.#replies.push(pushed);
     if (this.#replies.head?.done === false) this.#limitOutput(this.#replies.pushedBytes);
     return pushed;
   }
 
   lostPrepared(): void {
-    if (!this.#closing) this.missedMessage();
+    if (!this.#state.isClosing) this.missedMessage();
     this.destroy();
   }
 
@@ -626,7 +625,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   missedMessage(): void {
     this.door.logger.warn({ client: this.remote }, 'redis: a subscriber was closed, it may have missed a message');
     this.#subscriptions?.leaveAll();
-    this.#closing = true;
+    this.#state.advanceTo(Stage.closing);
     // Not at once: this may be the middle of another client's command.
     this.door.clock.endOfTurn(() => this.closeAfterReplies());
   }
@@ -652,7 +651,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #write(): boolean {
     this.flushPending = false;
     const replies = this.#replies;
-    if (replies.head?.done !== true || this.#closed) {
+    if (replies.head?.done !== true || this.#state.isClosed) {
       this.#endIfDue();
       return false;
     }
@@ -673,7 +672,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
       this.order.allAnswered();
       if (this.#heldBy === 'order') this.#heldBy = undefined;
     }
-    return this.#paused || this.#share.state !== 'free' || (wasHeld && !this.#isHeld());
+    return this.#state.isPaused || this.#share.state !== 'free' || (wasHeld && !this.#isHeld());
   }
 
   /** Counts what the socket was given. False when the client has been closed for leaving too much unread. */
@@ -753,7 +752,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   /** The lease is back, or has been missing for too long. Messages that were kept back may not be for this user any more. */
   leaseChanged(): void {
-    if (this.#getsMessages() && (this.#closing || this.door.lease.state === 'lost')) this.destroy();
+    if (this.#getsMessages() && (this.#state.isClosing || this.door.lease.state === 'lost')) this.destroy();
     else this.#take();
   }
 
@@ -780,26 +779,25 @@ export class Connection implements DispatchContext, Waiter, Listener {
   // --- closing
 
   closeAfterReplies(): void {
-    this.#closing = true;
+    this.#state.advanceTo(Stage.closing);
     this.#abandonWait();
     if (!this.#taking) this.flush();
   }
 
   #endIfDue(): void {
-    if (this.#closing && this.#replies.head === undefined && !this.#closed)
+    if (this.#state.stage === Stage.closing && this.#replies.head === undefined)
       this.#socket.end(() => this.#socket.destroy());
   }
 
   destroy(): void {
-    this.#closing = true;
+    this.#state.advanceTo(Stage.closing);
     this.#socket.destroy();
     this.#abandonWait();
   }
 
   #onClose(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    this.#closing = true;
+    if (this.#state.isClosed) return;
+    this.#state.advanceTo(Stage.closed);
     this.#abandonWait();
     this.#detach();
     this.#host.lobby.leave(this);
