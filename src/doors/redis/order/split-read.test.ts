@@ -32,8 +32,9 @@ function delayRun(meanwhile: () => Promise<unknown>): void {
   const router = doors.cluster.router(1);
   const call = router.call.bind(router);
   router.call = (node, service, request, onReply) => {
-    if (node !== 3 || service !== Service.redisCommand || request[0] !== RunAsk.run)
-      return call(node, service, request, onReply);
+    const isRun = node === 3 && service === Service.redisCommand && request[0] === RunAsk.run;
+    // The evictor asks by its own timer.
+    if (!isRun || Buffer.from(request).includes('@USAGE')) return call(node, service, request, onReply);
     router.call = call;
     void meanwhile().then(() => call(node, service, request, onReply));
   };
@@ -148,8 +149,10 @@ function withoutWaiting(request: Uint8Array): Uint8Array {
 
 test('keys that nobody writes cost one call for each other leader, and local ones none', async () => {
   const { calls } = vi.spyOn(doors.cluster.router(1), 'call').mock;
+  // Clocks and pub/sub call other nodes by their own timers.
+  const unrelated: number[] = [Service.redisClock, Service.redisPubSub];
   const services = (): number[] =>
-    calls.splice(0).flatMap(([, service]) => (service === Service.redisClock ? [] : [service]));
+    calls.splice(0).flatMap(([, service]) => (unrelated.includes(service) ? [] : [service]));
   expect(await reader.line('MGET a b c')).toEqual(['0', '0', '0']);
   expect(services()).toEqual([Service.redisCommand, Service.redisCommand]);
   for (const key of 'ac') doors.cluster.setLeader(tabletOf(key), 1);
