@@ -28,7 +28,7 @@ import type { ClusterView } from './view.ts';
  *  - `user doors` for one door, which a node of 0.6 would not enforce. ACL SETUSER stores `Role.door` also at version 6, since 0.6 keeps
  *    the field, and a user without it would keep all doors for good.
  */
-export const ClusterVersion = { v0_3: 3, v0_4: 4, v0_5: 5, v0_6: 6, v0_7: 7 } as const;
+export const ClusterVersion = { v0_6: 6, v0_7: 7 } as const;
 export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion];
 
 /** The version of this software. */
