@@ -379,7 +379,7 @@ export class AccessControl {
     await this.#options.catalog.change(ACCESS_SECTION, REQUIRE_LOGINS);
   }
 
-  /** Needs cluster version 5. Does nothing if the role is gone. */
+  /** Does nothing if the role is gone. */
   async grant(grant: Grant): Promise<void> {
     if ((await this.#options.catalog.change(ACCESS_SECTION, grant)) === true)
       this.audit?.record({ event: 'role-changed', role: grant.name, fields: ['permissions'] });

@@ -15,7 +15,7 @@ export class SqlRevocations {
     catalog.serve(SECTION, (_request, records) => records.put(KEY, Number(records.get(KEY) ?? 0) + 1));
   }
 
-  /** Needs cluster version 3. Rejects as `Catalog.change` does. */
+  /** Rejects as `Catalog.change` does. */
   async announce(): Promise<void> {
     await this.#catalog.change(SECTION, null);
   }
