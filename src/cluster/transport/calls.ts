@@ -22,10 +22,7 @@ const REPLY_HEADER_BYTES = 5;
 export const CALL_BYTES_MAX = defaultTransportOptions.frame_bytes_max - REQUEST_HEADER_BYTES;
 /** A reply of this size leaves even when the peer's queue is full. */
 const SMALL_REPLY_BYTES = 4 * 1024;
-/**
- * A request to this service closes the `link` of its sender's earlier calls. It has the id 0, which no call has, so the refusal by a
- * node of release 0.4 is ignored.
- */
+/** A request to this service closes the `link` of its sender's earlier calls. It has the id 0, which no call has. */
 const CANCEL_SERVICE = 0xffff;
 const CANCEL = Buffer.from([CallKind.request, 0, 0, 0, 0, CANCEL_SERVICE & 0xff, CANCEL_SERVICE >> 8]);
 

@@ -231,7 +231,6 @@ function beginElection(record: GroupRecord, node: NodeId): GroupRecord {
 /** The primary has ended. Where its data ends may be known: then its successor need not be looked for. */
 function handedOver(record: GroupRecord, lastRecord: string): GroupRecord {
   const after = { ...beginElection(record, record.primary), released: true };
-  // A node with older software says nothing about its last record.
   if (after.phase !== 'recruiting' || after.target === 0 || !lastRecord) return after;
   return { ...after, phase: 'promoting', primary: after.target, target: 0, lastRecord };
 }
