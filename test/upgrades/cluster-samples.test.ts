@@ -8,6 +8,7 @@ import type { NodeAddress } from '../../src/node/launch/addresses.ts';
 import { adminOf, command } from '../support/asking.ts';
 import { type Clients, contentsOf, ODD_KEYSPACE } from '../support/cluster-contents.ts';
 import { SAMPLES, type Sample, unpackSample } from '../support/cluster-sample.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { needs } from '../support/programs.ts';
 import { isConverted } from '../support/store-files.ts';
 import { withDoors } from '../support/with-doors.ts';
