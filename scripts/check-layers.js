@@ -100,6 +100,18 @@ const forbidden = [
     to: { path: '^src/doors/', pathNot: '^src/doors/($1|common)/' },
   },
   {
+    name: 'a-door-imports-only-its-own-old-formats',
+    severity: 'error',
+    from: { path: '^src/doors/([^/]+)/', pathNot: '\\.test' },
+    to: { path: '^src/migrations/', pathNot: '^src/migrations/$1/' },
+  },
+  {
+    name: 'cql-plans-know-one-format',
+    severity: 'error',
+    from: { path: '^src/doors/cql/(planning|session)/', pathNot: '\\.test' },
+    to: { path: '^src/migrations/' },
+  },
+  {
     name: 'doors-common-points-down',
     severity: 'error',
     from: { path: '^src/doors/common/' },
@@ -125,7 +137,8 @@ for (const [level, folders] of layers.entries()) {
   const above = layers.slice(0, level).flat();
   const beside = (folder) => folders.filter((other) => other !== folder);
   for (const folder of folders) {
-    const banned = [...above, ...beside(folder)];
+    // What is replicated is converted by the door that stores it, from migrations/DOOR/: a rule above covers that.
+    const banned = [...above, ...beside(folder)].filter((other) => folder !== 'doors' || other !== 'migrations');
     if (banned.length === 0) continue;
     forbidden.push({
       name: `${folder}-points-down`,

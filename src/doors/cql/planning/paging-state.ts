@@ -9,25 +9,13 @@ import { createHmac } from 'node:crypto';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { RowRead } from '../rows/commands.ts';
-import {
-  clusteringKey,
-  clusteringValues,
-  HEAD_BYTES,
-  partitionEnd,
-  ROW_AREA,
-  rowKey,
-  SPACE_BYTES,
-  STATIC_AREA,
-  slotOfKey,
-  spaceBytes,
-  tokenOfKey,
-} from '../rows/layout.ts';
+import { HEAD_BYTES, ROW_AREA, SPACE_BYTES, STATIC_AREA, slotOfKey, spaceBytes, tokenOfKey } from '../rows/layout.ts';
 import type { Table } from '../schema/model.ts';
 import { KeyReader } from '../types/key-format.ts';
 import { slotOfToken } from '../types/token.ts';
 
 const VERSION = 1;
-/** The same fields, of a table whose decimals have been given other keys (routing/decimal-migration.ts). */
+/** The same fields, of a table whose decimals have been given other keys (migrations/cql/decimal-sweep.ts). */
 const VERSION_MIGRATED = 2;
 const SEAL_BYTES = 8;
 const STATE_HEAD_BYTES = SEAL_BYTES + 1 + 4 + 4 + 4;
@@ -65,8 +53,8 @@ export function decodePagingState(bytes: Buffer, key: string, table: Table): Pag
   const read = bytes.readUInt32BE(SEAL_BYTES + 5);
   const partitionRows = bytes.readInt32BE(SEAL_BYTES + 9);
   if (partitionRows === NO_ROW) return { position: { read, after: null }, left };
-  const written = bytes.latin1Slice(STATE_HEAD_BYTES);
-  const row = version === versionOf(table) ? written : presentRow(table, written);
+  if (version !== versionOf(table)) throw migratedMeanwhile(table);
+  const row = bytes.latin1Slice(STATE_HEAD_BYTES);
   return { position: { read, after: { row, partitionRows } }, left };
 }
 
@@ -74,25 +62,7 @@ function versionOf({ unmigrated }: Table): number {
   return unmigrated === undefined ? VERSION : VERSION_MIGRATED;
 }
 
-/**
- * For a position from the other side of the migration. Rows keep their order only if nothing follows a decimal in their keys:
- * (1.5, 2) was before (1.50, 1), and is behind it now.
- */
-function presentRow(table: Table, row: string): string {
-  const key = spaceBytes(table.space) + row;
-  if (!isRowOf(table, key)) throw invalidState();
-  const at = partitionEnd(table, key);
-  if (key[at] === STATIC_AREA) return row;
-  const first = table.clustering.find(({ isKeyedByValue }) => isKeyedByValue);
-  if (first?.type.kind !== 'native' || first !== table.clustering.at(-1)) throw migratedMeanwhile(table);
-  try {
-    return rowKey(key.slice(SPACE_BYTES, at), clusteringKey(table, clusteringValues(table, key, at + 1)));
-  } catch {
-    // A page may also end at the start of a slice.
-    throw migratedMeanwhile(table);
-  }
-}
-
+/** Only a node of 0.6 gives a page from before the migration. */
 function migratedMeanwhile({ name }: Table): CqlError {
   return invalidRequest(
     `The decimal keys of table ${name} were migrated between two pages, which may change the order of rows; run the query again from its first page`,

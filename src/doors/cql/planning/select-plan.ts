@@ -8,7 +8,6 @@ import { columnOf } from '../schema/column-of.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { compareValues } from '../types/compare.ts';
 import { Native } from '../types/data-type.ts';
-import { hasDecimals } from '../types/decimal-scales.ts';
 import { tokenToBigInt } from '../types/token.ts';
 import type { Evaluable, Evaluation } from '../types/value.ts';
 import { limitOf } from './column-values.ts';
@@ -82,9 +81,8 @@ export class SelectPlan {
     if (this.search !== undefined && (this.isGathered || this.#distinct || this.#partitionLimit !== null))
       throw invalidRequest('ANN ordering is not supported with aggregates, GROUP BY, DISTINCT or PER PARTITION LIMIT');
     const isPassedOn = this.selection.isPlain && !this.isGathered && this.search === undefined;
-    // A partition whose decimals are being migrated is read in pieces.
-    const mayMigrate = table.clustering.some(({ type }) => hasDecimals(type));
-    this.isOneRow = this.where.isOneRow && isPassedOn && !table.isSystem && !mayMigrate;
+    // A leader of 0.6 that has yet to hear of the end of a migration reads even one row in pieces.
+    this.isOneRow = this.where.isOneRow && isPassedOn && !table.isSystem && table.unmigrated === undefined;
   }
 
   /** Each row of the result is made of a group of rows, or of all. */

@@ -4,6 +4,7 @@
  */
 
 import type { SectionContent } from '../../../cluster/backup/restore-steps.ts';
+import { renewPartitions } from '../../../migrations/cql/older-parts.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { TabletRange } from '../../common/background.ts';
 import { CqlError } from '../errors.ts';
@@ -12,7 +13,7 @@ import { bySection } from '../routing/sections/regroup.ts';
 import { TablesBySpace } from '../routing/tables.ts';
 import { applyDelivery, filledQueues, oldestParcels, sharesOf } from '../routing/views/queue.ts';
 import { QueuingTransaction } from '../routing/views/queuing-transaction.ts';
-import { AGE_UNKNOWN } from '../rows/commands.ts';
+import { AGE_UNKNOWN, type BatchPart } from '../rows/commands.ts';
 import { DeferredDeletions } from '../rows/deferred-deletions.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
@@ -45,19 +46,30 @@ function finishBatches(state: SealedState, log: number, tables: TablesBySpace): 
     });
     for (const { index, slot, write } of writes) {
       const slotFirst = firstSlot(slot);
-      const transaction = new QueuingTransaction(new LongKeys().over(state.begin(), slotFirst), context, slotFirst);
-      const age_ms = logged_ms === undefined ? 0 : Math.min(Math.max(1, transaction.now_ms - logged_ms), AGE_UNKNOWN);
-      const rows = new DeferredDeletions(transaction, slotFirst);
-      // No client waits behind this transaction, so it defers no deletion.
-      rows.keysLeft = Number.POSITIVE_INFINITY;
-      try {
-        doPart(rows, { kind: 'part', batch: { log, id, open: '' }, index, write, age_ms }, slotFirst);
-      } catch (error) {
-        // Its tablet would have refused this part too.
-        if (!(error instanceof CqlError)) throw error;
-      }
-      transaction.finish();
+      const inTransaction = <T>(work: (transaction: Transaction) => T): T => {
+        const queuing = new QueuingTransaction(new LongKeys().over(state.begin(), slotFirst), context, slotFirst);
+        const result = work(queuing);
+        queuing.finish();
+        return result;
+      };
+      renewPartitions(write, slotFirst, inTransaction);
+      inTransaction((transaction) => {
+        const age_ms = logged_ms === undefined ? 0 : Math.min(Math.max(1, transaction.now_ms - logged_ms), AGE_UNKNOWN);
+        finishPart(transaction, { kind: 'part', batch: { log, id, open: '' }, index, write, age_ms }, slotFirst);
+      });
     }
+  }
+}
+
+function finishPart(transaction: Transaction, part: BatchPart, slotFirst: number): void {
+  const rows = new DeferredDeletions(transaction, slotFirst);
+  // No client waits behind this transaction, so it defers no deletion.
+  rows.keysLeft = Number.POSITIVE_INFINITY;
+  try {
+    doPart(rows, part, slotFirst);
+  } catch (error) {
+    // Its tablet would have refused this part too.
+    if (!(error instanceof CqlError)) throw error;
   }
 }
 

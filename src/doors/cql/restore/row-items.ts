@@ -7,6 +7,7 @@
 import { entriesIn, type Item } from '../../../cluster/backup/items.ts';
 import type { Loader } from '../../../cluster/backup/loading.ts';
 import { malformed } from '../../../cluster/backup/messages.ts';
+import { DONE, hasPresentKeys } from '../../../migrations/cql/old-key-gate.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { TabletRange } from '../../common/background.ts';
@@ -19,6 +20,7 @@ import {
   expiryKey,
   indexWorkKey,
   momentOfExpiryKey,
+  presentKeysKey,
   rowOfExpiryKey,
   Space,
   tabletHead,
@@ -63,6 +65,7 @@ export class RowItems {
       }
       yield* this.#stampsAheadOfTime(overlap);
     }
+    yield* this.#sweptTables(tablet);
   }
 
   /** Work for the background. It is sent once the schema has the tables, since work for unknown ones is dropped. */
@@ -78,6 +81,14 @@ export class RowItems {
         const value = keys.get(indexWorkKey(from, space));
         if (value !== undefined) yield item(indexWorkKey(to, this.#newSpace(space)), value);
       }
+    }
+  }
+
+  /** Without this record, a table with a user type of 0.1 would wait for its sweep once more. */
+  *#sweptTables(tablet: TabletRange): Generator<Item> {
+    for (const { space } of this.#tables) {
+      if (this.#overlaps(tablet).every(({ keys, from }) => hasPresentKeys(keys, from, space)))
+        yield item(presentKeysKey(tablet.slotFirst, this.#newSpace(space)), DONE);
     }
   }
 

@@ -10,6 +10,8 @@ import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import { UNFENCED } from '../../../cluster/catalog/catalog.ts';
 import { isReadOnly } from '../../../cluster/catalog/standby-record.ts';
 import { sectionsOf, type TabletView } from '../../../cluster/view.ts';
+import { DecimalSweep } from '../../../migrations/cql/decimal-sweep.ts';
+import { KeySweep } from '../../../migrations/cql/key-sweep.ts';
 import { Background, type NamedSweep, type Sweep } from '../../common/background.ts';
 import { PhaseWatch } from '../../common/phase-watch.ts';
 import { REST_MS } from '../../common/sweep-job.ts';
@@ -17,13 +19,11 @@ import type { DdlRequest } from '../schema/ddl.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { writeOrderOf } from '../schema/write-order.ts';
 import { BatchSweep } from './batch-sweep.ts';
-import { MigrationSweep } from './decimal-migration.ts';
 import { DeletionSweep } from './deletion-sweep.ts';
 import { DropSweep } from './drop-sweep.ts';
 import { ExpiryCheck } from './expiry-check.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import { IndexSweep } from './index-sweep.ts';
-import { KeySweep } from './key-sweep.ts';
 import { RecentDeletionSweep } from './recent-deletion-sweep.ts';
 import { Woken } from './row-context.ts';
 import type { RowServices } from './row-services.ts';
@@ -86,8 +86,7 @@ export class RowBackground extends Background {
 
   /** Whoever takes writes next goes on with what is stored: open batches, queued parcels, rows with older keys. */
   #phaseChanged(): void {
-    const { batches, views, migration, clock } = this.#services;
-    migration.forget();
+    const { batches, views, clock } = this.#services;
     // Not while the catalog is being applied: clients are answered.
     clock.endOfTurn(() => {
       batches.giveUpAll();
@@ -112,10 +111,8 @@ export class RowBackground extends Background {
   }
 
   #beginMigration(): void {
-    const { tables, migration } = this.#services;
-    if (tables.migrating.length === 0) migration.forget();
-    if (this.#isBeginningMigration || !tables.hasSpelledKeys || this.#isRestoring() || isReadOnly(this.#catalog))
-      return;
+    const { tables } = this.#services;
+    if (this.#isBeginningMigration || !tables.old.isStepDue || this.#isRestoring() || isReadOnly(this.#catalog)) return;
     this.#isBeginningMigration = true;
     const end = (): void => {
       this.#isBeginningMigration = false;
@@ -141,7 +138,7 @@ export class RowBackground extends Background {
 
   #sweepsOfSection(section: TabletView): readonly NamedSweep[] {
     const services = this.#services;
-    const { tables, migration, views, ceilings, clock } = services;
+    const { tables, views, ceilings, clock } = services;
     const { slotFirst } = section;
     const drops: DropSweep = new DropSweep(services, section, (spaces, range) =>
       this.#swept.add(spaces, range, () => drops.forget(spaces)),
@@ -163,8 +160,8 @@ export class RowBackground extends Background {
       withViews(Woken.deletions, new DeletionSweep(tables, section), (id) => views.deleted(slotFirst, id)),
       ['cql_drop', drops],
       ['cql_indexes', indexes],
-      withViews('cql_migration', new KeySweep(services, section)),
-      withViews('cql_migration', new MigrationSweep(migration, tables, section, this.#migrated, this.#isRestoring)),
+      withViews('cql_migration', new KeySweep(services, section, this.#isRestoring)),
+      withViews('cql_migration', new DecimalSweep(services, section, this.#migrated, this.#isRestoring)),
       ['cql_views', new QueueSweep(services, section)],
       [Woken.viewBuild, new BuildSweep(services, section, this.#built)],
     ];

@@ -21,6 +21,7 @@
  */
 
 import { threshold } from '../../../base/thresholds.ts';
+import { withPresentKeys } from '../../../migrations/cql/older-parts.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { CqlError } from '../errors.ts';
@@ -28,7 +29,6 @@ import { CommandReader, CommandWriter } from '../rows/byte-codec.ts';
 import { encodeCommand } from '../rows/command-codec.ts';
 import type { BatchName, BatchPart, BatchWrite, BatchWritePart, WriteResult } from '../rows/commands.ts';
 import { withoutMissingIndexes } from '../rows/list-edits.ts';
-import { withPresentKeys } from '../rows/older-parts.ts';
 import type { StampCeilings } from '../rows/stamp-ceilings.ts';
 import { Space, tabletHead } from '../rows/tablet-keys.ts';
 import { checkWrite, writeRows } from '../rows/write.ts';

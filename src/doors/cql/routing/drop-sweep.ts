@@ -10,7 +10,14 @@ import type { Sweep, TabletRange } from '../../common/background.ts';
 import type { Budget } from '../../common/budget.ts';
 import { ExpiryEntries } from '../rows/expiry.ts';
 import { spaceBytes } from '../rows/layout.ts';
-import { deferredHead, highWaterKey, tabletHead, tombstoneHead } from '../rows/tablet-keys.ts';
+import {
+  deferredHead,
+  highWaterKey,
+  presentKeysKey,
+  renewedKey,
+  tabletHead,
+  tombstoneHead,
+} from '../rows/tablet-keys.ts';
 import { touchesSlots } from '../schema/slot-ranges.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowServices } from './row-services.ts';
@@ -69,8 +76,10 @@ export class DropSweep implements Sweep {
 
   #remove(transaction: Transaction, space: number, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
-    const mark = highWaterKey(slotFirst, space);
-    if (transaction.get(mark) !== undefined) transaction.delete(mark);
+    for (const keyOf of [highWaterKey, renewedKey, presentKeysKey]) {
+      const mark = keyOf(slotFirst, space);
+      if (transaction.get(mark) !== undefined) transaction.delete(mark);
+    }
     const entries = new ExpiryEntries(slotFirst);
     removeFirst(transaction, tabletHead(space, slotFirst), afterPrefix(tabletHead(space, slotLast)), budget, entries);
     entries.remove(transaction);

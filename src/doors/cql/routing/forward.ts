@@ -8,6 +8,7 @@
  */
 import type { NodeId } from '../../../cluster/view.ts';
 import { Service, SLOT_COUNT } from '../../../cluster/view.ts';
+import { isPlannedBeforeMigration } from '../../../migrations/cql/old-key-gate.ts';
 import { encodeAnswer, sendToLeader } from '../../common/leader-operation.ts';
 import { changedMeanwhile } from '../errors.ts';
 import { CodecError } from '../rows/byte-codec.ts';
@@ -15,7 +16,6 @@ import { decodeCommand, encodeCommand } from '../rows/command-codec.ts';
 import type { RowCommand, RowPage, RowWrite } from '../rows/commands.ts';
 import { encodePage, encodeWriteResult } from '../rows/result-codec.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
-import type { Table } from '../schema/model.ts';
 import { Ending, type ForwardableOperation, type RowContext } from './row-context.ts';
 import { RowOperation, type RowOwner } from './row-operation.ts';
 
@@ -71,7 +71,7 @@ export class Forwarder {
     try {
       command = this.#decode(request.subarray(HEADER_BYTES));
       const version = request.readUIntBE(3, 6);
-      if (schemaVersionOf(command) > version && mayHaveOlderKeys(command, version))
+      if (schemaVersionOf(command) > version && isPlannedBeforeMigration(command, version))
         throw new CodecError('planned before a migration');
     } catch (error) {
       const { code, message } = error instanceof CodecError ? changedMeanwhile() : this.#services.defect(error);
@@ -93,24 +93,6 @@ export class Forwarder {
       if (command.kind === 'part') return command;
       throw error;
     }
-  }
-}
-
-/** Whether a table may have got other keys since the command was planned in this version (decimal-migration.ts). */
-function mayHaveOlderKeys(command: RowCommand, version: number): boolean {
-  const isNewer = (table: Table): boolean => table.unmigrated !== undefined && table.version > version;
-  const hasNewer = ({ mutations }: RowWrite): boolean => mutations.some(({ table }) => isNewer(table));
-  switch (command.kind) {
-    case 'read':
-      return isNewer(command.table);
-    case 'write':
-      return hasNewer(command);
-    case 'stamp':
-      return hasNewer(command.write);
-    case 'batch':
-      return command.parts.some(({ write }) => hasNewer(write));
-    default:
-      return false;
   }
 }
 

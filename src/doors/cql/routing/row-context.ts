@@ -1,13 +1,13 @@
 /** What operations on rows need of the node that they are on. `RowServices` is it; said here so that operations know no more of it. */
 
 import type { NodeId } from '../../../cluster/view.ts';
+import type { OldKeyGate } from '../../../migrations/cql/old-key-gate.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { type LeaderAccess, Ending as LeaderEnding, type LeaderOperation } from '../../common/leader-operation.ts';
 import type { CqlError } from '../errors.ts';
 import type { BatchName, BatchPart, BatchWritePart, RowCommand, RowRead, RowWrite } from '../rows/commands.ts';
 import type { StampCeilings } from '../rows/stamp-ceilings.ts';
-import type { DecimalMigration } from './decimal-migration.ts';
 import type { Deferrals } from './deferrals.ts';
 import type { PartitionQueues } from './partition-queues.ts';
 import type { SectionDivision } from './sections/division.ts';
@@ -54,7 +54,7 @@ export interface RowContext extends LeaderAccess {
   readonly slots: TabletSlots;
   readonly tables: TablesBySpace;
   readonly ceilings: StampCeilings;
-  readonly migration: DecimalMigration;
+  readonly oldKeys: OldKeyGate;
   readonly hotPartitions: { note(command: RowCommand): void };
   /** Writes in tablets led here of which something has lost to a newer stamp. */
   supersededWrites: number;

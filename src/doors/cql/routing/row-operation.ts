@@ -23,7 +23,6 @@ import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
 import { writeRows } from '../rows/write.ts';
 import { beginBatch, doPart, endBatch, nextId } from './batch-log.ts';
-import { type Piece, readMigrated } from './decimal-migration.ts';
 import { changedRows, type QueuedCommand } from './partition-queues.ts';
 import {
   type BatchDone,
@@ -47,12 +46,10 @@ const DISK_FULL =
   'The disk is full on the node that leads the partition or on a majority of its replicas, so nothing was done; ' +
   'reads, DELETE of rows, TRUNCATE and DROP go on, and writes when some space has been freed';
 
-const UNMIGRATED = 'The primary of this standby is migrating the decimal keys of the table; try again when it is done';
 const HELD_UP = new RefusedError('an earlier write to the partition waits for the disk', Outcome.notLeader);
 
 const longKeys = new LongKeys();
 const NOTHING_QUEUED: readonly Queued[] = [];
-const NO_PIECES: readonly Piece[] = [];
 const APPLIED: WriteResult = { applied: true, current: null };
 
 export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter, Suspendable, QueuedCommand {
@@ -69,9 +66,8 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   readonly #services: RowContext;
   /** The node that has forwarded it. */
   readonly #origin: NodeId | undefined;
-  /** Its leader lacks the schema that the tablet asks for, has yet to migrate rows, or its section is being or has been divided. */
+  /** Its leader lacks the schema that the tablet asks for, has yet to migrate the rows of a logged batch, or its section is being or has been divided. */
   #lags = false;
-  #migrated = NO_PIECES;
   /** As it was logged. */
   #batch: LoggedBatch | null = null;
   /** What it has queued for views in other tablets, and how many of these queues are waited for. */
@@ -186,46 +182,30 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   execute(transaction: Transaction): void {
     this.#awaitEarlierWrites(transaction);
     const { command } = this;
-    const { slots, divisions, tables, migration, deferrals } = this.#services;
+    const { slots, divisions, tables, deferrals } = this.#services;
     const section = slots.sectionOf(this.slot);
     const slotFirst = section?.slotFirst ?? this.slot;
     const division = divisions.size === 0 || this.staleRead ? undefined : divisions.get(slotFirst);
-    const mayMigrate = tables.migrating.length > 0 && !this.staleRead;
-    const mayChangeViews = (command.kind !== 'read' || mayMigrate) && tables.hasViews;
+    const mayChangeViews = command.kind !== 'read' && tables.hasViews;
     this.error = null;
     this.result = null;
     this.#queued = NOTHING_QUEUED;
     this.#deferral = null;
     this.#batch = null;
-    this.#migrated = NO_PIECES;
     this.#lags =
       (!this.staleRead && !this.#services.isSchemaCurrent(transaction, slotFirst)) ||
       (section !== undefined && !fits(command, section)) ||
       (division?.isHolding === true && mayChangeViews && command.kind !== 'views');
     if (this.#lags) return;
-    if (transaction.disk !== undefined && !mayMigrate) this.#prepareReads(transaction.disk);
+    if (transaction.disk !== undefined) this.#prepareReads(transaction.disk);
     try {
       const own = longKeys.over(transaction, slotFirst);
       const keys = division === undefined ? own : division.mirrored(own, transaction);
-      const queues = mayChangeViews && (mayMigrate || command.kind !== 'write' || this.#feedsViews(command));
+      if (tables.old.mayHoldUp && this.#awaitsMigration(keys, slotFirst)) return;
+      const queues = mayChangeViews && (command.kind !== 'write' || this.#feedsViews(command));
       const queuing = queues ? new QueuingTransaction(keys, this.#services, slotFirst) : null;
-      if (mayMigrate) {
-        this.#migrated = migration.prepare(queuing ?? keys, command, slotFirst);
-        this.#lags = this.#migrated.at(-1)?.isLast === false;
-        // Apart from the command's own, which may be refused. The background carries them.
-        queuing?.finish();
-      }
       const deferred = deferrals.over(queuing ?? keys, slotFirst, command);
-      if (!this.#lags) this.#evaluate(deferred ?? queuing ?? keys, command, slotFirst);
-      else if (command.kind === 'read') {
-        this.#lags = false;
-        this.page = readMigrated(
-          deferred ?? keys,
-          this.#services.renewed(command),
-          this.#migrated[0] as Piece,
-          slotFirst,
-        );
-      }
+      this.#evaluate(deferred ?? queuing ?? keys, command, slotFirst);
       if (deferred?.hasDeferred) this.#noteDeferral(keys, slotFirst, queues);
       if (queuing !== null) this.#queued = queuing.finish();
     } catch (error) {
@@ -233,6 +213,15 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
       if (!(error instanceof CqlError)) this.#takeBack(error);
       this.error = error;
     }
+  }
+
+  #awaitsMigration(transaction: Transaction, slotFirst: number): boolean {
+    const refusal = this.#services.oldKeys.refusalOf(transaction, this.command, slotFirst);
+    if (refusal === null) return false;
+    // A part of a logged batch that was refused would be left out of it.
+    if (this.command.kind === 'part') this.#lags = true;
+    else this.error = refusal;
+    return true;
   }
 
   #noteDeferral(transaction: Transaction, slotFirst: number, feedsViews: boolean): void {
@@ -326,7 +315,6 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   #done(): void {
-    for (const piece of this.#migrated) this.#services.migration.committed(piece);
     if (this.result?.isSuperseded === true) this.#services.supersededWrites += 1;
     if (this.#lags) tryAgain(this, this.#services);
     else if (this.error !== null) this.finish(Ending.refused);
@@ -346,9 +334,8 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     this.finish(Ending.refused);
   }
 
-  /** A read writes only to migrate rows, which a standby has to leave to its primary. */
   #endReadOnly(): void {
-    this.error = this.command.kind === 'read' ? new CqlError(ErrorCode.unavailable, UNMIGRATED) : readOnlyError();
+    this.error = readOnlyError();
     this.finish(Ending.refused);
   }
 
@@ -395,8 +382,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   end(ending: LeaderEnding): void {
-    const delay = ending === Ending.unavailable ? this.#services.migration.delayOf(this.command) : undefined;
-    this.error = delay ?? errorOf(ending, this.command);
+    this.error = errorOf(ending, this.command);
     this.finish(ending);
   }
 

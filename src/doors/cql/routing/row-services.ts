@@ -3,18 +3,26 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { NodeId, Router } from '../../../cluster/view.ts';
+import { OldKeyGate } from '../../../migrations/cql/old-key-gate.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { defectError } from '../defect.ts';
 import { type CqlError, changedMeanwhile } from '../errors.ts';
 import { CodecError } from '../rows/byte-codec.ts';
 import { decodeCommand, encodeCommand } from '../rows/command-codec.ts';
-import type { BatchPart, BatchWritePart, RowCommand, RowMutation, RowRead, RowWrite } from '../rows/commands.ts';
+import {
+  type BatchPart,
+  type BatchWritePart,
+  type RowCommand,
+  type RowMutation,
+  type RowRead,
+  type RowWrite,
+  tablesOf,
+} from '../rows/commands.ts';
 import { StampCeilings } from '../rows/stamp-ceilings.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
 import { schemaVersionKey } from '../rows/tablet-keys.ts';
 import { BatchDriver } from './batch-driver.ts';
 import { BatchStamps } from './batch-stamps.ts';
-import { DecimalMigration } from './decimal-migration.ts';
 import { Deferrals } from './deferrals.ts';
 import { Forwarder } from './forward.ts';
 import { HotPartitions } from './hot-partitions.ts';
@@ -49,7 +57,7 @@ export class RowServices implements RowContext {
   readonly ceilings: StampCeilings;
   readonly batches: BatchDriver;
   readonly batchStamps = new BatchStamps(this);
-  readonly migration = new DecimalMigration(this);
+  readonly oldKeys: OldKeyGate;
   readonly views: ViewCourier;
   readonly hotPartitions: HotPartitions;
   readonly divisions = new Map<number, SectionDivision>();
@@ -69,6 +77,7 @@ export class RowServices implements RowContext {
     this.slots = new TabletSlots(router);
     this.tables = new TablesBySpace(schema);
     this.ceilings = new StampCeilings({ tables: this.tables, slots: this.slots });
+    this.oldKeys = new OldKeyGate(this.tables, this.slots);
     this.deferrals = new Deferrals(this.tables);
     this.batches = new BatchDriver(this);
     this.views = new ViewCourier(this);
@@ -163,21 +172,11 @@ export class RowServices implements RowContext {
     return defectError(
       this.#logger,
       error,
-      command === undefined ? {} : { command: command.kind, tables: tablesOf(command) },
+      command === undefined ? {} : { command: command.kind, tables: tableNamesOf(command) },
     );
   }
 }
 
-function tablesOf(command: RowCommand): string[] {
-  const writes =
-    command.kind === 'batch'
-      ? command.parts.map(({ write }) => write)
-      : command.kind === 'part' || command.kind === 'stamp'
-        ? [command.write]
-        : command.kind === 'write'
-          ? [command]
-          : [];
-  const tables = writes.flatMap(({ mutations }) => mutations.map(({ table }) => table));
-  if (command.kind === 'read') tables.push(command.table);
-  return [...new Set(tables.map(({ keyspace, name }) => `${keyspace}.${name}`))];
+function tableNamesOf(command: RowCommand): string[] {
+  return [...new Set(tablesOf(command).map(({ keyspace, name }) => `${keyspace}.${name}`))];
 }

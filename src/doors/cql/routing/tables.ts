@@ -1,10 +1,9 @@
 /** The tables of the schema by the space of their rows, as this node has applied it. */
 
+import { OldTables } from '../../../migrations/cql/old-tables.ts';
 import type { TableSource } from '../rows/command-codec.ts';
 import type { Index, Schema, Table, View } from '../schema/model.ts';
 import type { SweepRecord } from '../schema/records.ts';
-import { isDueForReplacement } from '../schema/view-keys.ts';
-import { hasDecimals } from '../types/decimal-scales.ts';
 
 /** What `SchemaRegistry` is to the rows. */
 export interface SchemaSource {
@@ -29,10 +28,8 @@ export class TablesBySpace implements TableSource {
   readonly #tables = new Map<number, Table>();
   readonly #indexes = new Map<number, TableIndex>();
   #unbuilt: TableIndex[] = [];
-  #olderKeys: Table[] = [];
   #unbuiltViews: TableView[] = [];
-  #migrating: Table[] = [];
-  #hasSpelledKeys = false;
+  #old = new OldTables();
   #hasViews = false;
 
   constructor(source: SchemaSource) {
@@ -65,22 +62,9 @@ export class TablesBySpace implements TableSource {
     return this.#unbuilt;
   }
 
-  /** Those whose rows may have keys that nobody looks for any more, or lack some in an index (key-sweep.ts). */
-  get olderKeys(): readonly Table[] {
+  get old(): OldTables {
     this.#refresh();
-    return this.#olderKeys;
-  }
-
-  /** Those that have slots to be migrated (decimal-migration.ts). */
-  get migrating(): readonly Table[] {
-    this.#refresh();
-    return this.#migrating;
-  }
-
-  /** Whether the migration of some table has not begun, or that of a view is due for its next step. */
-  get hasSpelledKeys(): boolean {
-    this.#refresh();
-    return this.#hasSpelledKeys;
+    return this.#old;
   }
 
   get hasIndexes(): boolean {
@@ -132,18 +116,17 @@ export class TablesBySpace implements TableSource {
     this.#tables.clear();
     this.#indexes.clear();
     this.#unbuilt = [];
-    this.#olderKeys = [];
     this.#unbuiltViews = [];
-    this.#migrating = [];
-    this.#hasSpelledKeys = false;
+    this.#old = new OldTables();
     this.#hasViews = false;
     for (const keyspace of schema.keyspaces.values()) {
       if (keyspace.kind !== 'user') continue;
-      for (const table of keyspace.tables.values()) this.#add(table);
+      const hasOldTypes = [...keyspace.types.values()].some(({ mayBeShorter }) => mayBeShorter);
+      for (const table of keyspace.tables.values()) this.#add(table, hasOldTypes);
     }
   }
 
-  #add(table: Table): void {
+  #add(table: Table, hasOldTypes: boolean): void {
     this.#tables.set(table.space, table);
     if (table.view !== null) {
       this.#hasViews = true;
@@ -153,19 +136,11 @@ export class TablesBySpace implements TableSource {
       if (view.view.unbuilt.length > 0) this.#unbuiltViews.push({ table, view });
       // The keyspace does not list it.
       if (view.view.replaces !== undefined) this.#tables.set(view.space, view);
-      this.#hasSpelledKeys ||= isDueForReplacement(table, view);
     }
-    if (table.unmigrated?.length) this.#migrating.push(table);
-    this.#hasSpelledKeys ||= table.spelling === undefined && table.clustering.some(({ type }) => hasDecimals(type));
-    if (table.hasOlderKeys || table.isRestored || mayLackEntries(table)) this.#olderKeys.push(table);
+    this.#old.add(table, hasOldTypes);
     for (const index of table.indexes) {
       this.#indexes.set(index.space, { table, index });
       if (!index.isReady) this.#unbuilt.push({ table, index });
     }
   }
-}
-
-/** The first version had no entries of partitions without rows in indexes on columns of the partition key. */
-function mayLackEntries({ statics, indexes, byName }: Table): boolean {
-  return statics.length > 0 && indexes.some(({ column }) => byName.get(column)?.kind === 'partition_key');
 }

@@ -318,3 +318,22 @@ export interface Parcel {
   readonly id: ByteKey;
   readonly bytes: Buffer;
 }
+
+/** The tables whose rows a command reads or writes, as it was planned; one may come several times. */
+export function tablesOf(command: RowCommand): Table[] {
+  switch (command.kind) {
+    case 'read':
+      return [command.table];
+    case 'write':
+      return [...command.mutations, ...(command.conditions === null ? [] : [command.conditions])].map(
+        ({ table }) => table,
+      );
+    case 'stamp':
+    case 'part':
+      return tablesOf(command.write);
+    case 'batch':
+      return command.parts.flatMap(({ write }) => tablesOf(write));
+    default:
+      return [];
+  }
+}

@@ -9,15 +9,13 @@
  */
 
 import { createHash } from 'node:crypto';
-import { unreachable } from '../../../base/assert.ts';
+import { olderClusteringValues } from '../../../migrations/cql/older-types.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { invalidRequest } from '../errors.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { type Cell, packFields } from '../types/composite.ts';
-import type { DataType } from '../types/data-type.ts';
 import { plainSpelling } from '../types/decimal-scales.ts';
 import { encodeKeyPart, invert, KeyReader } from '../types/key-format.ts';
-import { olderForms } from '../types/older-types.ts';
 import { slotOfToken, type Token, tokenFromBigInt, tokenOf } from '../types/token.ts';
 
 export const STATIC_AREA = '\x00';
@@ -183,29 +181,11 @@ export function partitionValues(table: Table, key: ByteKey): Buffer[] {
 /** `at`: where the clustering begins. */
 export function clusteringValues(table: Table, key: ByteKey, at: number): Cell[] {
   const reader = new KeyReader(key, at);
-  // Tables with optional columns are younger than such keys.
-  if (table.hasOlderKeys && !table.clustering[1]?.isOptional) return olderClusteringValues(table, reader);
+  // Only the background meets such keys. Tables with optional columns are younger than they are.
+  if (table.hasOlderKeys && !table.clustering[1]?.isOptional) return olderClusteringValues(table.clustering, reader);
   return table.clustering.map((column) =>
     column.isOptional && key[reader.at++] === LEFT_OUT ? null : reader.value(column.type, column.isDescending),
   );
-}
-
-const formsOf = new WeakMap<Table, readonly (readonly DataType[])[]>();
-
-/** Keys that were made with fewer fields end too early, or too late, when they are read with all. */
-function olderClusteringValues(table: Table, reader: KeyReader): Buffer[] {
-  const { at } = reader;
-  let forms = formsOf.get(table);
-  if (forms === undefined) {
-    forms = olderForms(table.clustering.map(({ type }) => type));
-    formsOf.set(table, forms);
-  }
-  for (const types of forms) {
-    reader.at = at;
-    const values = reader.tryValues(types, (i) => (table.clustering[i] as Column).isDescending);
-    if (values !== null) return values;
-  }
-  return unreachable('the key of a row has been made of its clustering');
 }
 
 /** The token of a row's key. */

@@ -8,7 +8,8 @@
  *   space 19 | slot u16 | 'i' space of the index u32               an index that may have entries of rows that are gone; 16: the expiry index
  *   space 19 | slot u16 | 't' space of the table u32               the greatest stamp of clients that was ahead of time, i64
  *   space 19 | slot u16 | 'h' space of the table u32               high-water mark of its other stamps, i64 (stamp-ceilings.ts)
- *   space 19 | slot u16 | 'k' space of the table u32               its rows have the keys that their values have now (renew-keys.ts)
+ *   space 19 | slot u16 | 'k' space of the table u32               its rows have the keys that their values have now (migrations/cql/key-sweep.ts)
+ *   space 19 | slot u16 | 'n' space of the table u32               the backup that it came from said so; the walk is still to be done
  *   space 19 | slot u16 | 'q' and 'w'                              changes of views on their way (routing/views/queue.ts)
  *   space 19 | slot u16 | 'b' and 'f'                              the rest of keys that are too long for the store (long-keys.ts)
  *   space 19 | slot u16 | 'x'                                      recent deletions (recent-deletions.ts)
@@ -62,6 +63,10 @@ export function indexWorkKey(slotFirst: number, indexSpace: number): ByteKey {
 
 export function renewedKey(slotFirst: number, tableSpace: number): ByteKey {
   return `${tabletHead(Space.records, slotFirst)}k${spaceBytes(tableSpace)}`;
+}
+
+export function presentKeysKey(slotFirst: number, tableSpace: number): ByteKey {
+  return `${tabletHead(Space.records, slotFirst)}n${spaceBytes(tableSpace)}`;
 }
 
 export function aheadOfTimeKey(slot: number, tableSpace: number): ByteKey {

@@ -3,15 +3,14 @@
  * keyspace in use, so that every node parses by its own version what it carries out; the checks and their texts are Cassandra's.
  */
 import { type CatalogRecords, CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
+import { advanceMigration, markMigrated } from '../../../migrations/cql/schema-steps.ts';
 import { CqlError, ErrorCode, type ErrorDetail, invalidRequest } from '../errors.ts';
 import type { Statement } from '../language/ast.ts';
 import { parse } from '../language/parse.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
-
 import { alterTable } from './ddl-alter-table.ts';
 import { createIndex, dropIndex, markIndexBuilt } from './ddl-indexes.ts';
 import { alterKeyspace, createKeyspace, dropKeyspace, keyspaceNameOf } from './ddl-keyspaces.ts';
-import { advanceMigration, markMigrated } from './ddl-migration.ts';
 import { createAggregate, createFunction, dropRoutine } from './ddl-routines.ts';
 import { createTable, dropTable, truncateTable } from './ddl-tables.ts';
 import { alterType, createType, dropType } from './ddl-types.ts';

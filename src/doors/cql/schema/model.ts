@@ -2,8 +2,9 @@
  * The schema in memory, made anew from the catalog's records when they change (`schema-registry.ts`); what has not changed stays the
  * same object. Planning reads it without looking anything up twice.
  */
+
+import { mayHaveShorterKeys } from '../../../migrations/cql/older-types.ts';
 import { type DataType, isMultiCell, Native } from '../types/data-type.ts';
-import { mayBeShorter } from '../types/older-types.ts';
 import type { TextFolding } from '../types/text-folding.ts';
 
 export interface Schema {
@@ -148,7 +149,7 @@ export interface ViewDefinition<Value = Buffer> {
   readonly filter: readonly ViewRestriction<Value>[];
   /** Slots of the base whose rows are still to be added. */
   readonly unbuilt: readonly SlotRange[];
-  /** A hidden view, which takes the place of the one with this name once it is built (ddl-migration.ts). */
+  /** A hidden view, which takes the place of the one with this name once it is built (migrations/cql/schema-steps.ts). */
   readonly replaces?: string;
 }
 
@@ -190,14 +191,14 @@ export interface Table {
   readonly defaultTtl_s: number;
   /** How long tombstones are kept. */
   readonly gcGrace_s: number;
-  /** Its rows may have keys that were made before a user type had all its fields. */
+  /** Until it is swept, it may have keys that 0.1 made before a user type had all its fields (migrations/cql/older-types.ts). */
   readonly hasOlderKeys: boolean;
   readonly hasMasks: boolean;
   /** With a column that `isKeyedByValue`: a hidden cell for the clustering as it was written. It keeps no row alive. */
   readonly spelling: Column | undefined;
   /** Only in a table that came to be keyed by value later: slots whose rows may still have the keys of their spelling. */
   readonly unmigrated?: readonly SlotRange[] | undefined;
-  /** Its rows were loaded without their entries in the expiry index (routing/key-sweep.ts). */
+  /** Its rows were loaded without their entries in the expiry index (migrations/cql/key-sweep.ts). */
   readonly isRestored?: true;
   /** Version of the schema in which this table was changed last. */
   readonly version: number;
@@ -252,7 +253,7 @@ export function makeTable({ others, ...parts }: TableParts): Table {
     byId: new Map(others.map((column) => [column.id, column])),
     spelling: parts.clustering.some(({ isKeyedByValue }) => isKeyedByValue) ? SPELLING : undefined,
     isSystem: parts.space === 0,
-    hasOlderKeys: columns.some(({ type }) => mayBeShorter(type)),
+    hasOlderKeys: mayHaveShorterKeys(parts.clustering, columns, parts.indexes),
     hasMasks: columns.some(({ mask }) => mask !== undefined),
     defaultTtl_s: Number(parts.options['default_time_to_live'] ?? 0),
     gcGrace_s: Number(parts.options['gc_grace_seconds'] ?? GC_GRACE_S),

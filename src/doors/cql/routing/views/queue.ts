@@ -56,11 +56,8 @@ export function queueHead({ source, target }: QueueName): ByteKey {
 export function enqueue(transaction: Transaction, queue: QueueName, changes: readonly KeyChange[]): Queued {
   const head = queueHead(queue);
   const own = nextId(transaction);
-  // A command that migrates rows queues twice.
-  let count = 0;
-  while (transaction.get(head + own + u16(count)) !== undefined) count += 1;
   let id = '';
-  for (let at = 0; at < changes.length; count += 1) {
+  for (let at = 0, count = 0; at < changes.length; count += 1) {
     const first = at;
     for (let bytes = 0; at < changes.length && bytes < BYTES_MAX.value; at += 1) {
       const [key, value] = changes[at] as KeyChange;

@@ -1,28 +1,21 @@
-/** Tables that were made before cluster version 3, whose keys hold decimals as they were spelled. */
+/** Tables of 0.1 and 0.2, whose keys hold decimals as they were spelled. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { assert } from '../../../base/assert.ts';
-import type { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
-import { startDoor, type TestDoor } from '../conformance/test-door.test-support.ts';
-import type { WireClient } from '../conformance/wire-client.test-support.ts';
-import { isChangedMeanwhile } from '../errors.ts';
-import type { Modification, Select } from '../language/ast.ts';
-import { parse } from '../language/parse.ts';
-import { planModification } from '../planning/modification.ts';
-import { PrepareContext } from '../planning/prepare-context.ts';
-import { SelectPlan } from '../planning/select-plan.ts';
-import { writesOf } from '../planning/write-execution.ts';
-import { type DdlRequest, serveSchema } from '../schema/ddl.ts';
-import { CQL_SECTION, type TableRecord } from '../schema/records.ts';
-import { SchemaRig } from '../schema/schema.test-support.ts';
-import type { Evaluation } from '../types/value.ts';
-import { startCluster } from './cluster.test-support.ts';
-import { DecimalMigration, MigrationSweep } from './decimal-migration.ts';
-import { BuildSweep } from './views/sweeps.ts';
+import { startDoor, type TestDoor } from '../../doors/cql/conformance/test-door.test-support.ts';
+import type { WireClient } from '../../doors/cql/conformance/wire-client.test-support.ts';
+import { isChangedMeanwhile } from '../../doors/cql/errors.ts';
+import { beginBatch } from '../../doors/cql/routing/batch-log.ts';
+import { startCluster, type TestCluster } from '../../doors/cql/routing/cluster.test-support.ts';
+import { BuildSweep } from '../../doors/cql/routing/views/sweeps.ts';
+import type { DdlRequest } from '../../doors/cql/schema/ddl.ts';
+import { SchemaRig } from '../../doors/cql/schema/schema.test-support.ts';
+import { DecimalSweep } from './decimal-sweep.ts';
+import { countOf, openGate, planWrite, restored, serveOldSchema } from './old-schema.test-support.ts';
 
 const POLL = { timeout: 20_000 };
 let door: TestDoor;
 let client: WireClient;
 let upgrade: () => void;
+let closeGate: () => void;
 
 /** The rows of the last statement. All must succeed. */
 async function run(...statements: string[]): Promise<string[]> {
@@ -38,9 +31,11 @@ async function run(...statements: string[]): Promise<string[]> {
 function actAsOldRelease(): void {
   const change = door.catalog.change.bind(door.catalog);
   let isOld = true;
+  closeGate = openGate();
   const upgraded = new Promise<void>((resolve) => {
     upgrade = () => {
       isOld = false;
+      closeGate();
       resolve();
     };
   });
@@ -51,21 +46,8 @@ function actAsOldRelease(): void {
   serveOldSchema(door.catalog, () => isOld);
 }
 
-/** Tables and views get no `byValue` while `isOld`. */
-function serveOldSchema(catalog: MemoryCatalog, isOld: () => boolean): void {
-  catalog.serve(CQL_SECTION, (request, records) => {
-    const reply = serveSchema(request, records);
-    if (!isOld() || (request as DdlRequest).type !== 'statement') return reply;
-    for (const [key, record] of records.entries('table/')) {
-      const { columns } = record as TableRecord;
-      if (!columns.some(({ byValue }) => byValue)) continue;
-      records.put(key, { ...(record as TableRecord), columns: columns.map(({ byValue: _, ...column }) => column) });
-    }
-    return reply;
-  });
-}
-
 async function oldRig(statement: string): Promise<SchemaRig> {
+  closeGate();
   const rig = await SchemaRig.withKeyspace();
   serveOldSchema(rig.catalog, () => true);
   await rig.run(statement);
@@ -83,8 +65,7 @@ afterEach(() => {
   return door.stop();
 });
 
-test.each(['the background', 'statements'])('rows are found by value when %s migrate them', async (who) => {
-  if (who === 'statements') vi.spyOn(MigrationSweep.prototype, 'run').mockReturnValue();
+test('rows are found by value when they have been migrated', async () => {
   const many = Array.from({ length: 450 }, (_, d) => `INSERT INTO t (p, c, d) VALUES (2, 7.00, ${d});`);
   await run(
     'CREATE TABLE t (p int, c decimal, d int, v int, w int, s set<int>, PRIMARY KEY (p, c, d))',
@@ -107,7 +88,7 @@ test.each(['the background', 'statements'])('rows are found by value when %s mig
   const rows = ['1.500 | 1 | 3 | 1 | null', '1.50 | 2 | 2 | 1 | {1, 2}'];
   expect(await run('SELECT c, d, v, w, s FROM t WHERE p = 1 AND c <= 1.5')).toEqual(rows);
   expect(await run('SELECT c, d, v, w, s FROM t WHERE w = 1')).toEqual(rows);
-  expect(await run('SELECT n FROM counts')).toEqual(['3']);
+  await expect.poll(() => run('SELECT n FROM counts'), POLL).toEqual(['3']);
   await expect.poll(async () => (await run('SELECT c, d, v, w, s FROM by_v')).sort(), POLL).toEqual(rows.toSorted());
   expect(await run('DELETE FROM t WHERE p = 1 AND c = 1.5', 'SELECT c FROM t WHERE p = 1')).toEqual(['2.0']);
   await expect.poll(() => run('SELECT c FROM by_v'), POLL).toEqual([]);
@@ -135,12 +116,7 @@ test('long elements and indexed values are found in every spelling', async () =>
 test('what was planned with the old keys is planned again, and a part of a batch gets the new ones', async () => {
   const rig = await oldRig('CREATE TABLE t (p int, c decimal, PRIMARY KEY (p, c))');
   const cluster = await startCluster(rig, 2, 1);
-  const at = { bound: [] } as unknown as Evaluation;
-  const context = (): PrepareContext => new PrepareContext(rig.schema, 'ks', []);
-  const insert = parse('INSERT INTO t (p, c) VALUES (1, 1.50)').statement as Modification;
-  const [planned] = writesOf(planModification(insert, context()).mutations(at));
-  assert(planned !== undefined, 'the statement names a partition');
-  const { write, slot } = planned;
+  const { write, slot } = planWrite(rig.schema, 'INSERT INTO t (p, c) VALUES (1, 1.50)');
   await cluster.settle();
   expect(rig.schema.keyspaces.get('ks')?.tables.get('t')?.unmigrated).toEqual([]);
   for (const node of [1, 2]) {
@@ -149,8 +125,7 @@ test('what was planned with the old keys is planned again, and a part of a batch
   }
   const batch = { log: 0, id: 'i'.repeat(16), open: '' };
   await cluster.node(2).execute({ kind: 'part', batch, index: 1, age_ms: 0, write }, slot);
-  const select = new SelectPlan(parse('SELECT c FROM t WHERE p = 1 AND c = 1.5').statement as Select, context());
-  expect((await cluster.node(1).read(select.reads(at), null, 10)).rowCount).toBe(1);
+  expect(await countOf(cluster, 'SELECT c FROM t WHERE p = 1 AND c = 1.5')).toBe(1);
 });
 
 async function migrate(): Promise<void> {
@@ -162,19 +137,7 @@ function insertAll(columns: string, rows: readonly string[]): Promise<string[]> 
   return run(`BEGIN BATCH ${rows.map((row) => `INSERT INTO t (${columns}) VALUES (${row});`).join(' ')} APPLY BATCH`);
 }
 
-const PAGED = ['WHERE p = 2', 'WHERE p = 2 ORDER BY c DESC', '', 'WHERE v = 1'].map((end) => `SELECT c FROM t ${end}`);
-
-test('paging goes on across the migration when the decimal ends the key', async () => {
-  await run('CREATE TABLE t (p int, c decimal, v int, PRIMARY KEY (p, c))', 'CREATE INDEX ON t (v)');
-  await insertAll('p, c, v', ['2, 6.00, 1', '2, 7.00, 1', '2, 8.00, 1']);
-  await expect.poll(() => client.query('SELECT p FROM t WHERE v = 1'), POLL).toHaveLength(4);
-  const pages = await Promise.all(PAGED.map((text) => client.page(text, 2, null)));
-  await migrate();
-  const next = await Promise.all(PAGED.map((text, i) => client.page(text, 2, pages[i]?.pagingState ?? null)));
-  expect(next.map(({ lines }) => lines.slice(1))).toEqual([['= 8.00'], ['= 6.00'], ['= 8.00'], ['= 8.00']]);
-});
-
-test('paging across the migration is refused when rows may have changed their order', async () => {
+test('paging across the migration is refused, since rows may have changed their order', async () => {
   await run('CREATE TABLE t (p int, c decimal, d int, PRIMARY KEY (p, c, d))');
   await insertAll('p, c, d', ['2, 7, 5', '2, 7.00, 1', '2, 7.00, 2']);
   const text = 'SELECT d FROM t WHERE p = 2';
@@ -198,40 +161,93 @@ test('the lists of two spellings are joined, the older first', async () => {
   expect(await run('SELECT l FROM t WHERE p = 1')).toEqual(['[1, 2, 3, 9]', '[1, 2, 3, 9]']);
 });
 
-test('a scan migrates little more than its page needs, and in the end gives every row once', async () => {
-  vi.spyOn(MigrationSweep.prototype, 'run').mockReturnValue();
-  await run('CREATE TABLE t (p int, c decimal, v int, PRIMARY KEY (p, c))', 'CREATE INDEX ON t (v)');
-  const keys = Array.from({ length: 1500 }, (_, p) => p);
-  for (let at = 0; at < keys.length; at += 500) {
-    await insertAll(
-      'p, c, v',
-      keys.slice(at, at + 500).map((p) => `${p}, 7.00, ${p % 2}`),
-    );
-  }
-  await expect.poll(() => client.query('SELECT p FROM t WHERE v = 1'), POLL).toHaveLength(751);
-  await migrate();
-  const committed = vi.spyOn(DecimalMigration.prototype, 'committed');
-  expect((await client.page('SELECT p FROM t', 10, null)).lines).toHaveLength(11);
-  expect(committed).toHaveBeenCalledTimes(1);
-  const numbers = async (text: string): Promise<number[]> => (await run(text)).map(Number).sort((a, b) => a - b);
-  expect(await numbers('SELECT p FROM t WHERE v = 1 AND token(p) > 0')).toEqual(
-    (await numbers('SELECT p FROM t WHERE token(p) > 0')).filter((p) => p % 2 === 1),
+test('the table and its view refuse statements until the sweep is done, and other tables do not', async () => {
+  await run(
+    'CREATE TABLE t (p int, c decimal, v int, PRIMARY KEY (p, c))',
+    'CREATE INDEX ON t (v)',
+    'CREATE MATERIALIZED VIEW by_c AS SELECT * FROM t WHERE p IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, p)',
+    'CREATE TABLE other (p decimal PRIMARY KEY, v decimal)',
+    'INSERT INTO t (p, c, v) VALUES (2, 7.00, 1)',
   );
-  expect(await numbers('SELECT p FROM t')).toEqual(keys);
+  const expectRefusals = async (): Promise<void> => {
+    for (const text of [
+      'SELECT c FROM t WHERE p = 2 AND c = 7',
+      'SELECT c FROM t',
+      'SELECT c FROM t WHERE v = 1',
+      'SELECT c FROM by_c',
+      'INSERT INTO t (p, c) VALUES (2, 8)',
+      'DELETE FROM t WHERE p = 2 AND c = 7 IF EXISTS',
+      `BEGIN BATCH ${[1, 2, 3, 4].map((p) => `INSERT INTO other (p) VALUES (${p});`).join(' ')} DELETE FROM t WHERE p = 2; APPLY BATCH`,
+    ])
+      expect((await client.query(text)).join(), text).toMatch(
+        /^error 1000 .*keys of n\.(t|by_c) hold decimals.*try again/,
+      );
+    expect(await run('UPDATE other SET v = 1.50 WHERE p = 9', 'SELECT v FROM other')).toEqual(['1.50']);
+  };
+  closeGate();
+  await expectRefusals();
+  const held = vi.spyOn(DecimalSweep.prototype, 'run').mockReturnValue();
+  upgrade();
+  await expect.poll(() => door.catalog.section('cql').records.get('table/n/t'), POLL).toHaveProperty('unmigrated');
+  await expectRefusals();
+  held.mockRestore();
+  for (const { id } of door.rig.tablets) door.rig.setLeader(id, 1);
+  await migrate();
+  expect(await run('SELECT c FROM t')).toEqual(['7.00']);
 });
 
-test('a write that the migration of its partition outlasts is told so', async () => {
-  vi.spyOn(MigrationSweep.prototype, 'run').mockReturnValue();
-  await run('CREATE TABLE t (p int, c decimal, PRIMARY KEY (p, c))');
-  await insertAll('p, c', ['2, 7.00', ...Array.from({ length: 500 }, (_, c) => `1, ${c}.50`)]);
-  await migrate();
-  const slow = vi.spyOn(DecimalMigration.prototype, 'committed').mockImplementation(() => {
-    door.clock.monotonicOffset_ms += 6_000;
+const SEVENS = 'SELECT d FROM t WHERE p = 1 AND c = 7';
+const REFUSED = /keys of ks\.t hold decimals/;
+
+/** Two nodes and one tablet, with 1,200 rows for `SEVENS`. The migration begins with the first round of the background. */
+async function oldCluster(): Promise<TestCluster> {
+  const rig = await oldRig('CREATE TABLE t (p int, c decimal, d int, v int, PRIMARY KEY (p, c, d))');
+  const cluster = await startCluster(rig, 2, 1);
+  cluster.setLeader(1, 1);
+  const close = openGate();
+  const all = Array.from({ length: 1_200 }, (_, d) => d);
+  const { write, slot } = planWrite(rig.schema, `UPDATE t SET v = 1 WHERE p = 1 AND c = 7.00 AND d IN (${all})`);
+  expect((await cluster.node(1).execute(write, slot)).error).toBeNull();
+  close();
+  return cluster;
+}
+
+/** Leaves a batch in the log whose first part is done, and whose second one deletes the last of the `SEVENS`. */
+function logBatch(cluster: TestCluster): void {
+  const parts = ['INSERT INTO t (p, c, d) VALUES (2, 1, 1)', 'DELETE FROM t WHERE p = 1 AND c = 7.00 AND d = 1199'].map(
+    (text) => planWrite(cluster.rig.schema, text),
+  );
+  const { ceilings } = cluster.node(1).services;
+  cluster.clock.now_ms += 1_000;
+  cluster.storeOf(0).run((transaction) => beginBatch(transaction, { kind: 'batch', parts }, 0, ceilings));
+  cluster.clock.now_ms += 1_000;
+}
+
+test('another leader finishes the sweep, and an open batch waits for it', async () => {
+  const cluster = await oldCluster();
+  logBatch(cluster);
+  const { run: piece } = DecimalSweep.prototype;
+  let pieces = 0;
+  const one = vi.spyOn(DecimalSweep.prototype, 'run').mockImplementation(function (this: DecimalSweep, transaction) {
+    const hasBegun = cluster.rig.table('t').unmigrated !== undefined;
+    if (hasBegun && pieces++ === 0) piece.call(this, transaction, { spend: () => false } as never);
   });
-  const insert = 'INSERT INTO t (p, c) VALUES (1, 0)';
-  expect((await client.query(insert)).join()).toMatch(/^error 1000 .*decimal keys of n\.t .*try again/);
-  slow.mockRestore();
-  expect(await run(insert, 'SELECT count(*) FROM t WHERE p = 1')).toEqual(['501']);
+  const asleep = vi.spyOn(DecimalSweep.prototype, 'settle').mockReturnValue(false);
+  await cluster.settle(10);
+  expect(pieces).toBeGreaterThan(0);
+  cluster.setLeader(1, 2);
+  expect(await countOf(cluster, SEVENS)).toMatch(REFUSED);
+  for (const spy of [one, asleep]) spy.mockRestore();
+  await expect.poll(() => cluster.settle(2).then(() => countOf(cluster, SEVENS)), POLL).toBe(1_199);
+});
+
+test.each(['before', 'during'])('a backup with an open batch from %s the migration is migrated', async (when) => {
+  const source = await oldCluster();
+  logBatch(source);
+  if (when === 'during') await source.rig.change({ type: 'keysByValue' });
+  const target = await restored(source, source.rig.catalog, source.clock);
+  expect(await countOf(target, SEVENS)).toMatch(REFUSED);
+  await expect.poll(() => target.settle(2).then(() => countOf(target, SEVENS)), POLL).toBe(1_199);
 });
 
 // As keys, the bounds of `< 2.0` before the migration and of `<= 2` after it are the same.
@@ -246,13 +262,7 @@ test.each([
 ])('a part of a batch deletes %s as planned %s the migration', async (where, when, left) => {
   const rig = await oldRig('CREATE TABLE t (p int, c decimal, d int, PRIMARY KEY (p, c, d))');
   const cluster = await startCluster(rig, 2, 1);
-  const at = { bound: [] } as unknown as Evaluation;
-  const context = (): PrepareContext => new PrepareContext(rig.schema, 'ks', []);
-  const plan = (text: string) => {
-    const [planned] = writesOf(planModification(parse(text).statement as Modification, context()).mutations(at));
-    assert(planned !== undefined, 'the statement names a partition');
-    return planned;
-  };
+  const plan = (text: string) => planWrite(rig.schema, text);
   const deletion = `DELETE FROM t WHERE p = 1 AND ${where}`;
   const rows = ['1.0, 1', '2.0, 1', '2.0, 2', '3.0, 1'];
   const parts = rows.map((row) => plan(`INSERT INTO t (p, c, d) VALUES (1, ${row})`));
@@ -264,8 +274,7 @@ test.each([
     const { error } = await cluster.node(2).execute({ kind: 'part', batch, index: 1, age_ms: 0, write }, slot);
     expect(error).toBeNull();
   }
-  const select = new SelectPlan(parse('SELECT c FROM t WHERE p = 1').statement as Select, context());
-  expect((await cluster.node(1).read(select.reads(at), null, 10)).rowCount).toBe(left);
+  expect(await countOf(cluster, 'SELECT c FROM t WHERE p = 1')).toBe(left);
 });
 
 /** Returns what lets the build of the view's replacement go on, once that has begun. */
@@ -288,10 +297,10 @@ async function upgradeWithView(): Promise<() => void> {
 
 const BY_VALUE = 'SELECT v, c, p FROM v WHERE g = 1 AND v = 1.500';
 
-test('a view serves all of its rows until one that is keyed by value has taken its place', async () => {
+test('a view refuses until one that is keyed by value has taken its place, and its table does not', async () => {
   const goOn = await upgradeWithView();
   await run('INSERT INTO t (g, p, c, v) VALUES (1, 1, 3, 1.5000)', "ALTER MATERIALIZED VIEW v WITH comment = 'kept'");
-  expect(await run('SELECT count(*) FROM v WHERE g = 1')).toEqual(['3']);
+  expect((await client.query(BY_VALUE)).join()).toMatch(/^error 1000 .*keys of n\.v hold decimals/);
   const listed = () => run("SELECT view_name, comment FROM system_schema.views WHERE keyspace_name = 'n'");
   const [before, described] = [await listed(), await run('DESCRIBE TABLE t')];
   expect([before.length, described.length]).toEqual([1, 2]);

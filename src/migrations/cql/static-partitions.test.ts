@@ -1,8 +1,8 @@
-/** An index on a column of the partition key that the first version has built, over partitions that have only static columns. */
+/** An index on a column of the partition key that release 0.1 has built, over partitions that have only static columns. */
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { type StoredData, startDoor, type TestDoor } from '../conformance/test-door.test-support.ts';
-import type { WireClient } from '../conformance/wire-client.test-support.ts';
+import { type StoredData, startDoor, type TestDoor } from '../../doors/cql/conformance/test-door.test-support.ts';
+import type { WireClient } from '../../doors/cql/conformance/wire-client.test-support.ts';
 
 const stored: StoredData = JSON.parse(
   readFileSync(new URL('testdata/static-partitions.json', import.meta.url), 'utf8'),

@@ -1,18 +1,13 @@
 /**
- * Gives a row and its elements the keys that their values have now (types/older-types.ts, `Table.unmigrated`). A row that has been written anew under its
+ * Gives a row and its elements the keys that their values have now (older-types.ts, `Table.unmigrated`). A row that has been written anew under its
  * present key meanwhile takes in what the other had, later writes before earlier ones.
  */
 
-import type { ByteKey } from '../../../storage/ordered-store.ts';
-import type { Transaction } from '../../../tablet/operation.ts';
-import type { Column, Table } from '../schema/model.ts';
-import { encodeKeyPart } from '../types/key-format.ts';
-import { mayBeShorter } from '../types/older-types.ts';
-import type { Stamp } from './commands.ts';
-import { DeferredDeletions } from './deferred-deletions.ts';
-import { completeRow } from './delete.ts';
-import { moveExpiryEntry } from './expiry.ts';
-import { IndexKeeper } from './index-keeper.ts';
+import type { Stamp } from '../../doors/cql/rows/commands.ts';
+import { DeferredDeletions } from '../../doors/cql/rows/deferred-deletions.ts';
+import { completeRow } from '../../doors/cql/rows/delete.ts';
+import { moveExpiryEntry } from '../../doors/cql/rows/expiry.ts';
+import { IndexKeeper } from '../../doors/cql/rows/index-keeper.ts';
 import {
   boundedPart,
   clusteringKey,
@@ -25,10 +20,15 @@ import {
   rowKey,
   STATIC_AREA,
   spellingOf,
-} from './layout.ts';
-import { freePlace, placeKey } from './list-places.ts';
-import { elementMapKey, elementStamp, elementValue, RowEncoder, StoredRow } from './row-value.ts';
-import type { RowPlace } from './upsert.ts';
+} from '../../doors/cql/rows/layout.ts';
+import { freePlace, placeKey } from '../../doors/cql/rows/list-places.ts';
+import { elementMapKey, elementStamp, elementValue, RowEncoder, StoredRow } from '../../doors/cql/rows/row-value.ts';
+import type { RowPlace } from '../../doors/cql/rows/upsert.ts';
+import type { Column, Table } from '../../doors/cql/schema/model.ts';
+import { encodeKeyPart } from '../../doors/cql/types/key-format.ts';
+import type { ByteKey } from '../../storage/ordered-store.ts';
+import type { Transaction } from '../../tablet/operation.ts';
+import { elementKeyType, mayBeShorter } from './older-types.ts';
 
 const one = new StoredRow();
 const other = new StoredRow();
@@ -156,10 +156,8 @@ function copyTime(row: StoredRow, time: number): number {
 }
 
 function renewElements(transaction: Transaction, row: ByteKey, { id, type }: Column): void {
-  if (type.kind === 'native' || type.kind === 'tuple' || type.kind === 'vector' || type.frozen) return;
-  const part = type.kind === 'map' ? type.key : type.kind === 'set' ? type.element : undefined;
-  if (part === undefined) return;
-  if (!mayBeShorter(part)) return;
+  const part = elementKeyType(type);
+  if (part === undefined || !mayBeShorter(part)) return;
   const prefix = row + elementPrefix(id);
   for (const [key, value] of elementsOf(transaction, prefix, row + elementPrefix(id + 1))) {
     const own = type.kind === 'set' ? elementValue(value, false) : elementMapKey(value);

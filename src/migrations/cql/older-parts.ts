@@ -1,24 +1,65 @@
-/** A batch may have been logged before its tables were keyed by value. The rows that its parts name get their present keys. */
-import type { ByteKey } from '../../../storage/ordered-store.ts';
-import type { Transaction } from '../../../tablet/operation.ts';
-import type { Column, Table } from '../schema/model.ts';
-import { splitFields } from '../types/composite.ts';
-import { afterPrefix } from '../types/key-format.ts';
-import type { RowChange, RowWrite, Slice } from './commands.ts';
-import { clusteringKey, clusteringValues, ROW_AREA, ROW_END, ROW_VALUE, spellingOf } from './layout.ts';
-import { isElementValue, StoredRow } from './row-value.ts';
+/** A batch may have been logged with the keys of 0.1 or 0.2. The rows that its parts name get their present keys. */
+
+import { walkRows } from '../../doors/cql/routing/row-walk.ts';
+import type { RowChange, RowWrite, Slice } from '../../doors/cql/rows/commands.ts';
+import {
+  clusteringKey,
+  clusteringValues,
+  ROW_AREA,
+  ROW_END,
+  ROW_VALUE,
+  spellingOf,
+} from '../../doors/cql/rows/layout.ts';
+import { isElementValue, StoredRow } from '../../doors/cql/rows/row-value.ts';
+import type { Column, Table } from '../../doors/cql/schema/model.ts';
+import { splitFields } from '../../doors/cql/types/composite.ts';
+import { afterPrefix } from '../../doors/cql/types/key-format.ts';
+import type { ByteKey } from '../../storage/ordered-store.ts';
+import type { Transaction } from '../../tablet/operation.ts';
+import { hasPresentKeys } from './old-key-gate.ts';
+import { hasOlderKey, renewRow } from './renew-keys.ts';
 
 const row = new StoredRow();
 
-/** The slots of the write have been migrated. */
+/**
+ * For a part that cannot wait for the sweeps, since it is done in the copy of a backup. `inTransaction` runs one piece of the work, and
+ * returns its result.
+ */
+export function renewPartitions(
+  { mutations }: RowWrite,
+  slotFirst: number,
+  inTransaction: <T>(work: (transaction: Transaction) => T) => T,
+): void {
+  for (const { table, partition } of mutations) {
+    const isUnswept = table.hasOlderKeys && !inTransaction((keys) => hasPresentKeys(keys, slotFirst, table.space));
+    const piece = (transaction: Transaction, from: ByteKey): ByteKey | undefined =>
+      walkRows(transaction, from, afterPrefix(partition), { spend: () => true }, (key) => {
+        if (isUnswept || hasOlderKey(table, key)) renewRow(transaction, table, key, slotFirst);
+      });
+    let next = isUnswept || table.unmigrated?.length ? partition : undefined;
+    while (next !== undefined) {
+      const from: ByteKey = next;
+      next = inTransaction((transaction) => piece(transaction, from));
+    }
+  }
+}
+
+const hadOtherKeys = (table: Table): boolean => table.unmigrated !== undefined || table.hasOlderKeys;
+
+/** The partitions of the write have been migrated. */
 export function withPresentKeys(transaction: Transaction, write: RowWrite): RowWrite {
-  if (write.mutations.every(({ table }) => table.unmigrated === undefined)) return write;
+  if (write.mutations.every(({ table }) => !hadOtherKeys(table))) return write;
   const mutations = write.mutations.map((mutation) => {
     const { table, partition } = mutation;
-    if (table.unmigrated === undefined) return mutation;
+    if (!hadOtherKeys(table)) return mutation;
     let keys: OlderKeys | undefined;
     const changes = mutation.changes.flatMap((change): RowChange[] => {
-      if (change.kind !== 'deleteSlice' || change.slice.isRow || change.slice.isByValue)
+      if (
+        change.kind !== 'deleteSlice' ||
+        change.slice.isRow ||
+        change.slice.isByValue ||
+        table.unmigrated === undefined
+      )
         return [rekeyed(table, change)];
       keys ??= olderKeys(transaction, write, table, partition);
       return presentSlices(keys, change.slice).map((slice) => ({ ...change, slice }));
@@ -80,10 +121,11 @@ function rekeyed(table: Table, change: RowChange): RowChange {
     return { ...change, slice: { ...change.slice, lo: presentKey(table, change.slice.lo) } };
   if (change.kind !== 'upsert' || change.clustering === null) return change;
   const spelling = spellingOf(table, clusteringValues(table, change.clustering, 0));
-  if (spelling === undefined) return change;
+  const clustering = presentKey(table, change.clustering);
+  if (spelling === undefined) return { ...change, clustering };
   return {
     ...change,
-    clustering: presentKey(table, change.clustering),
+    clustering,
     columns: [...change.columns, table.spelling as Column],
     values: [...change.values, spelling],
   };

@@ -1,8 +1,8 @@
-/** The schema's steps in the migration of tables whose keys hold decimals as they were spelled (routing/decimal-migration.ts). */
-import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
-import { sweepTable } from './ddl-keyspaces.ts';
-import { newSpace } from './ddl-tables.ts';
-import type { SlotRange, View } from './model.ts';
+/** The schema's steps in the migration of tables whose keys hold decimals as they were spelled (decimal-sweep.ts). */
+import type { CatalogRecords } from '../../cluster/catalog/catalog.ts';
+import { sweepTable } from '../../doors/cql/schema/ddl-keyspaces.ts';
+import { newSpace } from '../../doors/cql/schema/ddl-tables.ts';
+import type { SlotRange, View } from '../../doors/cql/schema/model.ts';
 import {
   keyedByValue,
   putTable,
@@ -13,9 +13,10 @@ import {
   typesIn,
   type ViewRecord,
   viewRecords,
-} from './records.ts';
-import { ALL_SLOTS, withoutSlots } from './slot-ranges.ts';
-import { isDueForReplacement, replacementName, viewKeyedByValue } from './view-keys.ts';
+} from '../../doors/cql/schema/records.ts';
+import { ALL_SLOTS, withoutSlots } from '../../doors/cql/schema/slot-ranges.ts';
+import { replacementName, viewKeyedByValue } from '../../doors/cql/schema/view-keys.ts';
+import { isDueForReplacement } from './old-tables.ts';
 
 /** Takes the steps that are due. Tables are migrated in place, and then their views are built anew beside the old ones. */
 export function advanceMigration(records: CatalogRecords): void {
