@@ -160,7 +160,7 @@ describe('lost history', () => {
 describe('refusals', () => {
   test('a wrong key is an error everywhere, which a single backup does not hide and "forget" ends', async () => {
     const bucket = createServer((_request, response) =>
-      response.writeHead(403).end('<Code>SignatureDoesNotMatch</Code>'),
+      response.writeHead(403).end('<Error><Code>SignatureDoesNotMatch</Code></Error>'),
     );
     await once(bucket.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => void bucket.close());
