@@ -205,5 +205,5 @@ test('a leader hands over only to better zones, the best first, and that of the 
   expect(ofMetadata()).toEqual([[2], [], []]);
   model.wish({ type: 'setPreferredZone', zone: 'b' });
   expect(ofMetadata()).toEqual([[], [], []]);
-  expect(JSON.stringify(model.state.cluster)).toBe('{"replicationFactor":3,"preferredZone":"b"}');
+  expect(JSON.stringify(model.state.cluster)).toBe('{"replicationFactor":3,"preferredZone":"b","inheritsZones":false}');
 });

@@ -3,7 +3,6 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { ClientMemory } from '../../common/client-memory.ts';
-import type { ClusterSessions } from '../cluster-sessions.ts';
 import type { GatewayLimits } from '../limits.ts';
 import { cancelOn } from '../pool/cancel-request.ts';
 import type { CausalReads } from '../pool/causal-reads.ts';
@@ -48,7 +47,7 @@ type Shared =
   | 'closed';
 
 export interface SharedGateway extends Pick<SessionContext, Shared> {
-  readonly clusterSessions: ClusterSessions;
+  readonly clusterSessions: Pick<SessionContext, 'signal' | 'isClientId'>;
   readonly directory: PostgresDirectory | null;
   readonly knowsUsers: boolean;
   readonly isRestoring: boolean;

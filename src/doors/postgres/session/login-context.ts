@@ -3,7 +3,6 @@
 import type { Socket } from 'node:net';
 import type { Lobby } from '../../../base/lobby.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
-import type { ClusterSessions } from '../cluster-sessions.ts';
 import type { DatabaseGateway } from '../groups/database-gateway.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
@@ -16,7 +15,12 @@ export type SocketUpgrade = (socket: Socket, onSecure: (socket: Socket) => void)
 
 export interface LoginContext extends Pick<SessionContext, 'clock' | 'limits' | 'statistics'> {
   readonly access: AccessControl;
-  readonly clusterSessions: ClusterSessions;
+  /** See cluster-sessions.ts. */
+  readonly clusterSessions: {
+    nextProcessId(): number;
+    count(field: 'user' | 'database', name: string, done: (count: number) => void): void;
+    cancel(processId: number, key: Buffer): void;
+  };
   readonly lobby: Lobby<{ destroy(): void }>;
   /** It knows the users as they are now. */
   readonly knowsUsers: boolean;
