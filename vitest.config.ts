@@ -10,7 +10,7 @@ const END_TO_END = END_TO_END_FOLDERS.map((folder) => `test/${folder}/*.test.ts`
 /** They put something in the place of a module or of the timers, which have to be theirs alone then. */
 const ALONE = [
   'src/cli/demo/watchdog.test.ts',
-  'src/node/metronome.test.ts',
+  'src/node/system/metronome.test.ts',
   'src/node/node-drain.test.ts',
   'src/node/open-store.test.ts',
   'src/pg/group/activity.test.ts',

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readdir, rm, rmdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errnoOf } from '../base/errors.ts';
-import { isLockFile, lockFolder } from '../node/folder-lock.ts';
+import { isLockFile, lockFolder } from '../node/system/folder-lock.ts';
 
 const PREFIX = 'folkmoot-restore-';
 

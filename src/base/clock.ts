@@ -1,5 +1,5 @@
 /**
- * Time as the classes below `node/` see it. The real clock is `node/real-clock.ts`, the simulated one lives in `sim/`.
+ * Time as the classes below `node/` see it. The real clock is `node/system/real-clock.ts`, the simulated one lives in `sim/`.
  * Correctness rests on `monotonic_ms` only; `wall_ms` is for what users see (expiry times, TIME, logs).
  */
 export interface Clock {

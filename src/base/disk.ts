@@ -1,5 +1,5 @@
 /**
- * The files that a node writes itself. The real disk is `node/real-disk.ts`; the simulated one loses,
+ * The files that a node writes itself. The real disk is `node/system/real-disk.ts`; the simulated one loses,
  * tears and damages what was not synced. Errors are Node's `ErrnoException` (ENOSPC, EIO, ENOENT ...).
  */
 export interface Disk {

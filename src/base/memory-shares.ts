@@ -2,7 +2,7 @@
  * The one table of how a node divides its memory budget (process-memory.ts). A share is a limit, not a reservation: the read cache
  * borrows what the others leave unused (node/cache-sizes.ts). docs/details/resources.md shows this table to operators.
  *
- * From 3 GiB on, writes in flight and arguments have their full default limits (node/machine-limits.ts), within the share of the clients.
+ * From 3 GiB on, writes in flight and arguments have their full default limits (node/system/machine-limits.ts), within the share of the clients.
  */
 import { assert } from './assert.ts';
 import { memoryBudget_bytes } from './process-memory.ts';

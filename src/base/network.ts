@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 export type Ends = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>;
 
 /**
- * Stream connections as the layers below `node/` see them. The real network is `node/real-network.ts`; the simulated one
+ * Stream connections as the layers below `node/` see them. The real network is `node/system/real-network.ts`; the simulated one
  * delays, cuts and partitions. Handlers are plain fields that the owner sets before it returns to the event loop; nothing is
  * reported before that.
  */

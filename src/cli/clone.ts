@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { cloneFolder } from '../cluster/membership/clone.ts';
-import { RealDisk } from '../node/real-disk.ts';
+import { RealDisk } from '../node/system/real-disk.ts';
 import { type Command, ExitCode } from './command.ts';
 import { withStoppedFolder } from './stopped-folder.ts';
 

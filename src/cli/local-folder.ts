@@ -13,9 +13,9 @@ import { join, resolve } from 'node:path';
 import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
 import { type Logger, silentLogger } from '../base/log.ts';
 import { shellLine } from '../base/shell-line.ts';
-import { type FolderLock, lockFolder } from '../node/folder-lock.ts';
-import { namesIn } from '../node/mount-points.ts';
-import { closeToOthers, PRIVATE_FILE } from '../node/private-folder.ts';
+import { type FolderLock, lockFolder } from '../node/system/folder-lock.ts';
+import { namesIn } from '../node/system/mount-points.ts';
+import { closeToOthers, PRIVATE_FILE } from '../node/system/private-folder.ts';
 
 const MARKER = 'cluster.json';
 const FORMAT = 1;

@@ -7,7 +7,7 @@ import type { Identity } from '../cluster/membership/identity.ts';
 import { markSurvivor } from '../cluster/membership/recovery/mark-folder.ts';
 import type { Metadata } from '../cluster/metadata/metadata.ts';
 import type { NodeId } from '../cluster/view.ts';
-import { RealDisk } from '../node/real-disk.ts';
+import { RealDisk } from '../node/system/real-disk.ts';
 import type { FolderSurvey } from '../node/survey-folder.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { isConfirmed } from './confirmation.ts';

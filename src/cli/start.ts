@@ -10,7 +10,7 @@ import { formatAddress } from '../base/network.ts';
 import type { OptionValues } from '../base/options.ts';
 import { settleMemoryBudget } from '../base/process-memory.ts';
 import { NO_USERS } from '../node/first-access.ts';
-import { allowGarbage } from '../node/garbage.ts';
+import { allowGarbage } from '../node/system/garbage.ts';
 import { report } from '../node/launch/supervision.ts';
 import { createLogger, type RootLogger } from '../node/logger.ts';
 import type { Assignment, ProcessPlace, SupervisorOrder } from '../node/machine/messages.ts';
@@ -18,7 +18,7 @@ import { machineResources, processesFor } from '../node/machine/process-count.ts
 import { storedProcesses } from '../node/machine/process-folders.ts';
 import { optionsOfProcess, processName } from '../node/machine/process-options.ts';
 import { receiveAssignment, SupervisorLink } from '../node/machine/supervisor-link.ts';
-import { fittedToMemory, memoryLimit_bytes } from '../node/machine-limits.ts';
+import { fittedToMemory, memoryLimit_bytes } from '../node/system/machine-limits.ts';
 import type { NodeApi } from '../node/node-api.ts';
 import { nodeOptionsFrom, portsFrom } from '../node/options.ts';
 import type { ScheduledBackup } from './backup/scheduled.ts';

@@ -3,10 +3,10 @@ import { access } from 'node:fs/promises';
 import { isThere } from '../base/absence.ts';
 import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
 import { readIdentity } from '../cluster/membership/identity.ts';
-import { type FolderLock, lockFolder } from '../node/folder-lock.ts';
-import { keepOwner } from '../node/folder-owner.ts';
+import { type FolderLock, lockFolder } from '../node/system/folder-lock.ts';
+import { keepOwner } from '../node/system/folder-owner.ts';
 import { processesFolder, processFolder, storedProcesses } from '../node/machine/process-folders.ts';
-import { RealDisk } from '../node/real-disk.ts';
+import { RealDisk } from '../node/system/real-disk.ts';
 
 /**
  * Rejects while a process uses the folder, and keeps any from starting on it meanwhile. `siblings` are the folders of the machine's further

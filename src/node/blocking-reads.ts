@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Disk } from '../base/disk.ts';
 import { isLoopback } from '../base/loopback.ts';
 import type { NodeOptions } from './node-api.ts';
-import { pageCache } from './page-cache.ts';
+import { pageCache } from './system/page-cache.ts';
 
 export class BlockingReads {
   /** False until the store is open. */

@@ -18,7 +18,7 @@ import { RedisDoor } from '../doors/redis/door.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { NodeOptions } from './node-api.ts';
 import { type ProxyOptions, proxyGate } from './proxy-gate.ts';
-import { addressOfName } from './shared-lookup.ts';
+import { addressOfName } from './system/shared-lookup.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
 import { doorServerFactory, socketUpgrade } from './tls/door-server.ts';
 

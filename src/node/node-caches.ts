@@ -9,7 +9,7 @@ import type { CacheBudget } from '../doors/common/cache-budget.ts';
 import { vectorMemory } from '../doors/common/vectors/vector-cache.ts';
 import { gatheringMemory } from '../doors/redis/search/gathering.ts';
 import { CacheSizes, type SizedCache } from './cache-sizes.ts';
-import { processMemory } from './machine-limits.ts';
+import { processMemory } from './system/machine-limits.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import type { NodeOptions } from './node-api.ts';
 

@@ -37,11 +37,11 @@ import { serveVitals } from './checkups.ts';
 import { delayedNetwork } from './delayed-network.ts';
 import { DiskUsage } from './disk-usage.ts';
 import { makeDoors } from './doors.ts';
-import { fileSharesHere } from './file-limits.ts';
+import { fileSharesHere } from './system/file-limits.ts';
 import { LoopDelay } from './loop-delay.ts';
 import { LossyNetwork } from './lossy-network.ts';
 import type { MachineProcess } from './machine/supervisor-link.ts';
-import { clientBuffer_bytes_max } from './machine-limits.ts';
+import { clientBuffer_bytes_max } from './system/machine-limits.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { nameOf, parseMember } from './node-address.ts';
 import type { NodeOptions } from './node-api.ts';
@@ -57,8 +57,8 @@ import { openStore, STORE_FOLDER, type StoreOpening, sparesIn } from './open-sto
 import { peerGate } from './peer-gate.ts';
 import { LocalServers } from './postgres.ts';
 import type { ProxyOptions } from './proxy-gate.ts';
-import { RealClock } from './real-clock.ts';
-import { RealDisk } from './real-disk.ts';
+import { RealClock } from './system/real-clock.ts';
+import { RealDisk } from './system/real-disk.ts';
 import { recoverSections } from './recover-sections.ts';
 import { RelayThreads } from './relay-threads.ts';
 import { setupOf } from './setup-checkups.ts';
@@ -67,7 +67,7 @@ import { CertificateFiles } from './tls/certificate-files.ts';
 import { checkedSecret, SecretFile } from './tls/secret-file.ts';
 import { peerNetwork } from './tls/transition.ts';
 import { UnsentHeartbeats } from './unsent-heartbeats.ts';
-import { WatchedDisk } from './watched-disk.ts';
+import { WatchedDisk } from './system/watched-disk.ts';
 import { WorkerLiveness } from './worker-liveness.ts';
 
 /** The metadata leader and `folkmoot remove` wait for the doors of a removed node, but not for minutes. */

@@ -10,7 +10,7 @@ import { Readiness } from '../cluster/readiness.ts';
 import { Wal } from '../storage/wal/wal.ts';
 import { Node } from './node.ts';
 import { completeNodeOptions } from './options.ts';
-import { RealDisk } from './real-disk.ts';
+import { RealDisk } from './system/real-disk.ts';
 import { WorkerLiveness } from './worker-liveness.ts';
 
 test('a node that is stopped while it catches up with the users ends its start', { timeout: 60_000 }, async () => {

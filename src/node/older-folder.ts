@@ -5,9 +5,9 @@ import { readIdentity } from '../cluster/membership/identity.ts';
 import { refuseOlderCluster } from '../migrations/older-cluster.ts';
 import { parseMember } from './node-address.ts';
 import type { NodeOptions } from './node-api.ts';
-import { RealClock } from './real-clock.ts';
-import { RealDisk } from './real-disk.ts';
-import { RealNetwork } from './real-network.ts';
+import { RealClock } from './system/real-clock.ts';
+import { RealDisk } from './system/real-disk.ts';
+import { RealNetwork } from './system/real-network.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
 import { TlsNetwork } from './tls/peer-network.ts';
 

@@ -5,7 +5,7 @@ import { isWithinMachine } from '../base/client-origin.ts';
 import { plainAddress } from '../base/networks.ts';
 import type { Posture } from '../cluster/access/posture.ts';
 import type { PeerGate } from '../cluster/transport/proving-network.ts';
-import { addressesOf } from './shared-lookup.ts';
+import { addressesOf } from './system/shared-lookup.ts';
 
 const SHARE_SECRET = 'give all nodes the same FOLKMOOT_PEER_SECRET, or certificates';
 const OTHER_ACCOUNT = `without the cluster's secret, a node on this machine has to run as root or under the same account: ${SHARE_SECRET}`;

@@ -21,7 +21,7 @@ import {
   type SystemUser,
 } from '../pg/server/system-user.ts';
 import { isStderrCongested } from './logger.ts';
-import { namesIn, removeTree } from './mount-points.ts';
+import { namesIn, removeTree } from './system/mount-points.ts';
 import type { NodeOptions } from './node-api.ts';
 
 /** Below the data folder, with the id of any group but the first; it belongs to the user of PostgreSQL. */

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { LivenessChange, LivenessOptions } from '../cluster/liveness/liveness.ts';
-import { RealClock } from './real-clock.ts';
+import { RealClock } from './system/real-clock.ts';
 import type { WorkerLiveness } from './worker-liveness.ts';
 
 /** A worker thread does not run from a .ts file on every Node, so these classes are compiled into a folder of the test's. */
@@ -16,7 +16,7 @@ const CLUSTER = 'c0ffee00'.repeat(4);
 let Compiled: typeof WorkerLiveness;
 
 const CHILD = `
-import { RealClock } from './dist/node/real-clock.js';
+import { RealClock } from './dist/node/system/real-clock.js';
 import { WorkerLiveness } from './dist/node/worker-liveness.js';
 const { node, epoch, host, port, peers } = JSON.parse(process.argv[2]);
 const liveness = new WorkerLiveness(new RealClock());
@@ -46,7 +46,7 @@ beforeAll(async () => {
     },
     files: [
       'base/buffer-latin1.d.ts',
-      'node/real-clock.ts',
+      'node/system/real-clock.ts',
       'node/worker-liveness.ts',
       'cluster/liveness/worker.ts',
     ].map((file) => join(root, 'src', file)),

@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { openLsmStore } from '../../src/node/open-lsm-store.ts';
-import { RealDisk } from '../../src/node/real-disk.ts';
+import { RealDisk } from '../../src/node/system/real-disk.ts';
 import { StoreThread } from '../../src/node/store-thread.ts';
 import { LocalRunner } from '../../src/storage/lsm/local-runner.ts';
 import type { LsmStore } from '../../src/storage/lsm/lsm-store.ts';

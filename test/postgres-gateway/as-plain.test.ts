@@ -27,7 +27,7 @@ import {
   RealServer,
   TestServers,
 } from '../../src/doors/postgres/real-servers.test-support.ts';
-import { RealClock } from '../../src/node/real-clock.ts';
+import { RealClock } from '../../src/node/system/real-clock.ts';
 
 const SEED = Number(process.env['DIFFERENTIAL_SEED'] ?? '1');
 const POOL_SIZE = 8;

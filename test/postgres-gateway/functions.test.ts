@@ -12,7 +12,7 @@ import {
   RealServer,
   TestServers,
 } from '../../src/doors/postgres/real-servers.test-support.ts';
-import { RealClock } from '../../src/node/real-clock.ts';
+import { RealClock } from '../../src/node/system/real-clock.ts';
 import { hasDebianExtensions } from '../support/probes.ts';
 
 const WAIT = { timeout: 15_000 };

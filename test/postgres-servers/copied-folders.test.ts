@@ -8,7 +8,7 @@ import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readLineage } from '../../src/cluster/membership/lineage-file.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
-import { RealDisk } from '../../src/node/real-disk.ts';
+import { RealDisk } from '../../src/node/system/real-disk.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';

@@ -5,7 +5,7 @@ import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { readIdentity, saveIdentity } from '../../src/cluster/membership/identity.ts';
 import { writeLmdbFolder } from '../../src/migrations/lmdb/lmdb.test-support.ts';
-import { RealDisk } from '../../src/node/real-disk.ts';
+import { RealDisk } from '../../src/node/system/real-disk.ts';
 import { SPACE_LEFT_BYTES } from '../../src/storage/free-space.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';

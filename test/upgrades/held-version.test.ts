@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { OPTIONS } from '../../src/base/options.ts';
 import { NEWEST_VERSION } from '../../src/cluster/cluster-version.ts';
 import { readIdentity } from '../../src/cluster/membership/identity.ts';
-import { RealDisk } from '../../src/node/real-disk.ts';
+import { RealDisk } from '../../src/node/system/real-disk.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 
 import {

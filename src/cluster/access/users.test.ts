@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
-import { RealClock } from '../../node/real-clock.ts';
+import { RealClock } from '../../node/system/real-clock.ts';
 import { MemoryCatalog } from '../catalog/memory-catalog.test-support.ts';
 import { AccessControl } from './access-control.ts';
 import { makeVerifier, verifierText } from './scram.ts';

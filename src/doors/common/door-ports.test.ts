@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { connect as connectSecurely } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
-import { RealClock } from '../../node/real-clock.ts';
+import { RealClock } from '../../node/system/real-clock.ts';
 import { CertificateFiles } from '../../node/tls/certificate-files.ts';
 import { doorServerFactory } from '../../node/tls/door-server.ts';
 import { makeCertificates } from '../../node/tls/make-certificates.ts';

@@ -6,7 +6,7 @@ import { newRole, type Role } from '../../cluster/access/role.ts';
 import { makeVerifier } from '../../cluster/access/scram.ts';
 import { MemoryCatalog } from '../../cluster/catalog/memory-catalog.test-support.ts';
 import type { ClusterView, NodeView, Router } from '../../cluster/view.ts';
-import { RealClock } from '../../node/real-clock.ts';
+import { RealClock } from '../../node/system/real-clock.ts';
 import { PostgresDoor, type PostgresDoorOptions } from './door.ts';
 import type { PostgresServers } from './servers.ts';
 

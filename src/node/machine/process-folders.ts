@@ -8,9 +8,9 @@ import { assert } from '../../base/assert.ts';
 import { folderError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import { PROCESSES_MAX } from '../../base/process-ports.ts';
-import { isLockFile } from '../folder-lock.ts';
-import { hasFiles, namesIn, removeTree } from '../mount-points.ts';
-import { RealDisk } from '../real-disk.ts';
+import { isLockFile } from '../system/folder-lock.ts';
+import { hasFiles, namesIn, removeTree } from '../system/mount-points.ts';
+import { RealDisk } from '../system/real-disk.ts';
 
 const IDENTITY = 'node.json';
 /** The identity's name while the folder is emptied. */

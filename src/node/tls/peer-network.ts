@@ -13,8 +13,8 @@ import {
   connect as tlsConnect,
 } from 'node:tls';
 import { type Connection, formatAddress, type Listener, type Network } from '../../base/network.ts';
-import { listenOn, remoteOf, SocketConnection } from '../real-network.ts';
-import { sharedLookup } from '../shared-lookup.ts';
+import { listenOn, remoteOf, SocketConnection } from '../system/real-network.ts';
+import { sharedLookup } from '../system/shared-lookup.ts';
 import { isOfNode } from './certificate-chain.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import { HANDSHAKE_TIMEOUT_MS } from './door-server.ts';

@@ -11,7 +11,7 @@ import { createServer, type Socket } from 'node:net';
 import type { Network } from '../../base/network.ts';
 import { ClusterSecret, type SecretCopy } from '../../cluster/transport/cluster-secret.ts';
 import { type PeerGate, ProvingNetwork } from '../../cluster/transport/proving-network.ts';
-import { listenOn, RealNetwork, remoteOf, SocketConnection } from '../real-network.ts';
+import { listenOn, RealNetwork, remoteOf, SocketConnection } from '../system/real-network.ts';
 import type { NodeCertificates } from './certificate-files.ts';
 import { HANDSHAKE_TIMEOUT_MS, TLS_HANDSHAKE } from './door-server.ts';
 import { type CertificateSource, TlsNetwork } from './peer-network.ts';

@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
-import { RealClock } from '../../node/real-clock.ts';
+import { RealClock } from '../../node/system/real-clock.ts';
 import { ownParameters } from '../../postgres-rules/own-session.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { needsPostgres, oneValue, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';

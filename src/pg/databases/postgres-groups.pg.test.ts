@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import type { ChangeOptions } from '../../cluster/catalog/catalog.ts';
 import { GOOD_STANDING } from '../../cluster/leadership/standing.ts';
-import { RealClock } from '../../node/real-clock.ts';
+import { RealClock } from '../../node/system/real-clock.ts';
 import { RelayThreads } from '../../node/relay-threads.ts';
 import { GROUP_KEY } from '../group/group-record.ts';
 import { needsPostgres, oneValue, PATIENCE, systemUser, until, useServers } from '../server/postgres.test-support.ts';

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
-import { RealClock } from '../../node/real-clock.ts';
+import { RealClock } from '../../node/system/real-clock.ts';
 import { LogMissing } from '../server/local-server.ts';
 import { needsPostgres, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';
 import { WireClient } from '../server/wire-client.ts';

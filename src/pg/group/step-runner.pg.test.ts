@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Timer } from '../../base/clock.ts';
 import { silentLogger } from '../../base/log.ts';
-import { RealClock } from '../../node/real-clock.ts';
+import { RealClock } from '../../node/system/real-clock.ts';
 import { needsPostgres, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';
 import type { PostgresServer } from '../server/postgres-server.ts';
 import { Activity } from './activity.ts';

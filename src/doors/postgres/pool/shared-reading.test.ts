@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { RealClock } from '../../../node/real-clock.ts';
+import { RealClock } from '../../../node/system/real-clock.ts';
 import type { AskCatalog } from './catalog-reading.ts';
 import { FunctionSurvey } from './function-survey.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Duplex } from 'node:stream';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../../base/log.ts';
-import { RealClock } from '../../../node/real-clock.ts';
+import { RealClock } from '../../../node/system/real-clock.ts';
 import { needsPostgres, PATIENCE, systemUser, until, useServers } from '../../server/postgres.test-support.ts';
 import { RetryWatch } from './retry-watch.ts';
 import { StandbySocket } from './standby-socket.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { silentLogger } from '../../../base/log.ts';
-import { RealClock } from '../../../node/real-clock.ts';
+import { RealClock } from '../../../node/system/real-clock.ts';
 import { StandbySocket } from './standby-socket.ts';
 
 let folder = '';

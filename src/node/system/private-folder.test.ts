@@ -2,8 +2,8 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, write
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { silentLogger } from '../base/log.ts';
-import { openStore } from './open-store.ts';
+import { silentLogger } from '../../base/log.ts';
+import { openStore } from '../open-store.ts';
 import { closeToOthers } from './private-folder.ts';
 import { RealDisk } from './real-disk.ts';
 

@@ -1,8 +1,8 @@
 /** Any folder of a node may be a disk of its own. It then cannot be renamed or removed, and may hold the file system's `lost+found`. */
 import { lstat, readdir, rm, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { unlessAbsent } from '../base/absence.ts';
-import { errnoOf } from '../base/errors.ts';
+import { unlessAbsent } from '../../base/absence.ts';
+import { errnoOf } from '../../base/errors.ts';
 
 const LOST_AND_FOUND = 'lost+found';
 

@@ -1,5 +1,5 @@
 /** A disk that tells liveness how long its durable writes take: a node whose disk hangs must not look alive. */
-import type { Disk, DiskFile, ReadOnlyFile } from '../base/disk.ts';
+import type { Disk, DiskFile, ReadOnlyFile } from '../../base/disk.ts';
 
 export interface SyncWatcher {
   syncStarted(): void;

@@ -7,8 +7,8 @@
 import type { Stats } from 'node:fs';
 import { chmod, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf } from '../base/errors.ts';
-import type { Logger } from '../base/log.ts';
+import { errnoOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
 
 /** The folder of PostgreSQL has another user, who looks after it. */
 const OWN_ENTRIES = [

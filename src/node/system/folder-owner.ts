@@ -2,8 +2,8 @@
 import { constants } from 'node:fs';
 import { lstat, open, readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf, folderError } from '../base/errors.ts';
-import { identityPath } from '../cluster/membership/identity.ts';
+import { errnoOf, folderError } from '../../base/errors.ts';
+import { identityPath } from '../../cluster/membership/identity.ts';
 
 /** Some file systems round their times down to two seconds. */
 const SLACK_MS = 2_000;

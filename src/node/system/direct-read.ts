@@ -1,7 +1,7 @@
 /** Reads that go to the device whatever the kernel's cache holds, and neither add to that cache nor take from it: O_DIRECT. */
 import fs from 'node:fs';
 import { promisify } from 'node:util';
-import { errnoOf } from '../base/errors.ts';
+import { errnoOf } from '../../base/errors.ts';
 
 /** Of the position, the length and the memory. Devices with larger sectors refuse the read. */
 const ALIGNMENT_BYTES = 4_096;

@@ -4,8 +4,8 @@
  */
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
-import { FolkmootError } from '../base/errors.ts';
-import { lazyPackage } from '../base/lazy-package.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import { lazyPackage } from '../../base/lazy-package.ts';
 
 const F_OFD_SETLK = 37;
 const F_WRLCK = 1;

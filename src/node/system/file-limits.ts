@@ -1,6 +1,6 @@
 /** How a node shares its limit of open files between its clients and its store. */
 import { readFileSync } from 'node:fs';
-import { memoryBudget_bytes } from '../base/process-memory.ts';
+import { memoryBudget_bytes } from '../../base/process-memory.ts';
 
 /** For log, store, peers, the admin port and connections to PostgreSQL; half of the limit where that is less. */
 const OWN_FILES = 512;

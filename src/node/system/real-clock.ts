@@ -7,7 +7,7 @@
  */
 import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
-import type { Clock, Timer } from '../base/clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import { BEAT_MS, Metronome } from './metronome.ts';
 
 export class RealClock implements Clock {

@@ -3,7 +3,7 @@
  * Each is due at a multiple of the beat, so one timer of the runtime serves all. Those that divide a second also move to the
  * multiples of their interval, so that their messages to a peer leave in one write.
  */
-import type { Timer } from '../base/clock.ts';
+import type { Timer } from '../../base/clock.ts';
 
 export const BEAT_MS = 25;
 /** Intervals that are multiples of this are due at its multiples, too: most are, and share every second beat. */

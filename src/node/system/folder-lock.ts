@@ -9,7 +9,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, rm, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { FolkmootError, folderError } from '../base/errors.ts';
+import { FolkmootError, folderError } from '../../base/errors.ts';
 import { lockFile } from './file-lock.ts';
 import { PASSABLE, PRIVATE_FILE } from './private-folder.ts';
 

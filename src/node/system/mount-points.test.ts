@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, type TestContext, test } from 'vitest';
-import { silentLogger } from '../base/log.ts';
-import { discardProcessFolder, finishDiscards, processFolder, storedProcesses } from './machine/process-folders.ts';
-import { openStore } from './open-store.ts';
+import { silentLogger } from '../../base/log.ts';
+import { discardProcessFolder, finishDiscards, processFolder, storedProcesses } from '../machine/process-folders.ts';
+import { openStore } from '../open-store.ts';
 
 function newFolder(): string {
   const root = mkdtempSync(join(tmpdir(), 'folkmoot-mounts-'));

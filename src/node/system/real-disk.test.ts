@@ -4,11 +4,11 @@ import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { Disk, DiskFile } from '../base/disk.ts';
-import { silentLogger } from '../base/log.ts';
-import { Prng } from '../base/prng.ts';
-import { readIdentity } from '../cluster/membership/identity.ts';
-import { Wal } from '../storage/wal/wal.ts';
+import type { Disk, DiskFile } from '../../base/disk.ts';
+import { silentLogger } from '../../base/log.ts';
+import { Prng } from '../../base/prng.ts';
+import { readIdentity } from '../../cluster/membership/identity.ts';
+import { Wal } from '../../storage/wal/wal.ts';
 import { RealDisk } from './real-disk.ts';
 
 let folder = '';

@@ -1,11 +1,11 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, it } from 'vitest';
-import { silentLogger } from '../base/log.ts';
-import { AddressError, type Connection } from '../base/network.ts';
-import { PeerCalls } from '../cluster/transport/calls.ts';
-import { Station } from '../cluster/transport/rig.test-support.ts';
-import { Channel, type TransportOptions } from '../cluster/transport/types.ts';
+import { silentLogger } from '../../base/log.ts';
+import { AddressError, type Connection } from '../../base/network.ts';
+import { PeerCalls } from '../../cluster/transport/calls.ts';
+import { Station } from '../../cluster/transport/rig.test-support.ts';
+import { Channel, type TransportOptions } from '../../cluster/transport/types.ts';
 import { RealClock } from './real-clock.ts';
 import { RealNetwork } from './real-network.ts';
 

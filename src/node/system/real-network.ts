@@ -1,7 +1,7 @@
 /** TCP by node:net, with TCP_NODELAY: whoever writes batches by itself. */
 
 import { createServer, connect as netConnect, type Server, type Socket } from 'node:net';
-import { readDirectly, writeTo } from '../base/direct-socket.ts';
+import { readDirectly, writeTo } from '../../base/direct-socket.ts';
 import {
   AddressError,
   type Connection,
@@ -9,7 +9,7 @@ import {
   formatAddress,
   type Listener,
   type Network,
-} from '../base/network.ts';
+} from '../../base/network.ts';
 import { sharedLookup } from './shared-lookup.ts';
 
 const nothing = (): void => undefined;

@@ -18,11 +18,11 @@ import fs from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { unlessAbsent } from '../base/absence.ts';
-import { assert } from '../base/assert.ts';
-import type { Disk, DiskFile, ReadOnlyFile } from '../base/disk.ts';
-import { bytesIn } from '../base/insertions.ts';
-import { freeSpace, noSpace } from '../storage/free-space.ts';
+import { unlessAbsent } from '../../base/absence.ts';
+import { assert } from '../../base/assert.ts';
+import type { Disk, DiskFile, ReadOnlyFile } from '../../base/disk.ts';
+import { bytesIn } from '../../base/insertions.ts';
+import { freeSpace, noSpace } from '../../storage/free-space.ts';
 import { readDirect } from './direct-read.ts';
 import { type PageCache, pageCache } from './page-cache.ts';
 

@@ -1,7 +1,7 @@
 /** Reads that never wait for the disk, by two system calls of Linux that Node.js lacks. */
 import { fstatSync } from 'node:fs';
 import { constants } from 'node:os';
-import { lazyPackage } from '../base/lazy-package.ts';
+import { lazyPackage } from '../../base/lazy-package.ts';
 
 const RWF_NOWAIT = 8;
 const Advice = { normal: 0, random: 1, willNeed: 3 } as const;

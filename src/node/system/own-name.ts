@@ -2,7 +2,7 @@
 import type { LookupAddress } from 'node:dns';
 import { createServer, isIP } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Logger } from '../base/log.ts';
+import type { Logger } from '../../base/log.ts';
 import { addressesOf } from './shared-lookup.ts';
 
 const TIMEOUT_MS = 60_000;
