@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { PrometheusMetrics } from '../../src/admin/prometheus.ts';
 import { commandSpecs } from '../../src/doors/redis/commands/all.ts';
 import { completeNodeOptions, Node } from '../../src/index.ts';
-import { registerCertificateMetrics } from '../../src/node/node-metrics.ts';
+import { registerCertificateMetrics } from '../../src/node/status/node-metrics.ts';
 import type { CertificateFiles } from '../../src/node/tls/certificate-files.ts';
 import { adminPage } from './admin-page.ts';
 import { commandsPage } from './commands-page.ts';

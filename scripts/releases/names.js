@@ -63,6 +63,6 @@ async function metricNames() {
   }
   const { completeNodeOptions, Node } = await load('index');
   new Node(completeNodeOptions({ dataFolder: 'never-opened' }));
-  (await load('node/node-metrics')).registerCertificateMetrics(new PrometheusMetrics(), {});
+  (await load('node/status/node-metrics')).registerCertificateMetrics(new PrometheusMetrics(), {});
   return found;
 }

@@ -33,12 +33,12 @@ import { GROUP_SECTION } from '../pg/group/group-record.ts';
 import { Wal } from '../storage/wal/wal.ts';
 import { AuditFile } from './audit-file.ts';
 import { BlockingReads } from './blocking-reads.ts';
-import { serveVitals } from './checkups.ts';
+import { serveVitals } from './status/checkups.ts';
 import { delayedNetwork } from './delayed-network.ts';
-import { DiskUsage } from './disk-usage.ts';
+import { DiskUsage } from './status/disk-usage.ts';
 import { makeDoors } from './doors.ts';
 import { fileSharesHere } from './system/file-limits.ts';
-import { LoopDelay } from './loop-delay.ts';
+import { LoopDelay } from './status/loop-delay.ts';
 import { LossyNetwork } from './lossy-network.ts';
 import type { MachineProcess } from './machine/supervisor-link.ts';
 import { clientBuffer_bytes_max } from './system/machine-limits.ts';
@@ -52,7 +52,7 @@ import {
   registerMemoryMetrics,
   registerNodeMetrics,
   registerPostgresMetrics,
-} from './node-metrics.ts';
+} from './status/node-metrics.ts';
 import { openStore, STORE_FOLDER, type StoreOpening, sparesIn } from './open-store.ts';
 import { peerGate } from './peer-gate.ts';
 import { LocalServers } from './postgres.ts';
@@ -61,12 +61,12 @@ import { RealClock } from './system/real-clock.ts';
 import { RealDisk } from './system/real-disk.ts';
 import { recoverSections } from './recover-sections.ts';
 import { RelayThreads } from './relay-threads.ts';
-import { setupOf } from './setup-checkups.ts';
+import { setupOf } from './status/setup-checkups.ts';
 import { StoreConversion } from './store-conversion.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
 import { checkedSecret, SecretFile } from './tls/secret-file.ts';
 import { peerNetwork } from './tls/transition.ts';
-import { UnsentHeartbeats } from './unsent-heartbeats.ts';
+import { UnsentHeartbeats } from './status/unsent-heartbeats.ts';
 import { WatchedDisk } from './system/watched-disk.ts';
 import { WorkerLiveness } from './worker-liveness.ts';
 

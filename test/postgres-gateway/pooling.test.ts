@@ -19,7 +19,7 @@ import {
   RealServer,
   TestServers,
 } from '../../src/doors/postgres/real-servers.test-support.ts';
-import { askBlockingTransactions } from '../../src/node/blocking-transactions.ts';
+import { askBlockingTransactions } from '../../src/node/status/blocking-transactions.ts';
 
 describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`, () => {
   let servers: TestServers;

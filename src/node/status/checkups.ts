@@ -1,13 +1,13 @@
 /** Gathers what `folkmoot doctor` goes by: this node's picture of the cluster, and the vitals of all nodes that answer. */
 
-import type { ClusterStatus } from '../admin/cluster-status.ts';
-import type { Checkup, NodeSetup, NodeVitals } from '../admin/doctor/checkup.ts';
-import { VERSION } from '../base/package.ts';
-import { count, finite, flag, listOf, optional, orNull, recordOf, text } from '../base/shape.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import type { Procedure } from '../cluster/transport/rpc.ts';
+import type { ClusterStatus } from '../../admin/cluster-status.ts';
+import type { Checkup, NodeSetup, NodeVitals } from '../../admin/doctor/checkup.ts';
+import { VERSION } from '../../base/package.ts';
+import { count, finite, flag, listOf, optional, orNull, recordOf, text } from '../../base/shape.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { Procedure } from '../../cluster/transport/rpc.ts';
 import type { DiskUsage } from './disk-usage.ts';
-import type { CertificateFiles } from './tls/certificate-files.ts';
+import type { CertificateFiles } from '../tls/certificate-files.ts';
 import type { UnsentHeartbeats } from './unsent-heartbeats.ts';
 
 const VITALS: Procedure<boolean, NodeVitals> = {

@@ -1,5 +1,5 @@
 /** The space of the file system that a data folder is on, read in the background: a volume that hangs must not stop a scrape. */
-import { volumeSpace } from '../storage/volume-space.ts';
+import { volumeSpace } from '../../storage/volume-space.ts';
 
 export interface DiskSpace {
   readonly free_bytes: number;

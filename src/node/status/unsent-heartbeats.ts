@@ -1,7 +1,7 @@
 /** The heartbeats that the system refuses to send, for the log and for `folkmoot doctor`. */
-import type { UnsentHeartbeat } from '../admin/doctor/checkup.ts';
-import type { Logger } from '../base/log.ts';
-import type { LivenessPeer } from '../cluster/liveness/liveness.ts';
+import type { UnsentHeartbeat } from '../../admin/doctor/checkup.ts';
+import type { Logger } from '../../base/log.ts';
+import type { LivenessPeer } from '../../cluster/liveness/liveness.ts';
 
 export class UnsentHeartbeats {
   readonly #log: Logger;

@@ -1,20 +1,20 @@
 /** What `/metrics` says about a node beside the process itself: every number is read when somebody scrapes. */
 
-import type { Metrics, Sample } from '../base/metrics.ts';
-import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import type { Liveness } from '../cluster/liveness/liveness.ts';
-import { misplacedTablets } from '../cluster/placement/balance.ts';
-import type { Door } from '../doors/common/door.ts';
-import type { RequestWindow } from '../doors/common/request-window.ts';
-import { vectorMemory } from '../doors/common/vectors/vector-cache.ts';
-import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
-import type { PostgresGroup } from '../pg/group/postgres-group.ts';
-import type { BlockingReads } from './blocking-reads.ts';
+import type { Metrics, Sample } from '../../base/metrics.ts';
+import { memoryBudget_bytes, usedMemory_bytes } from '../../base/process-memory.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { Liveness } from '../../cluster/liveness/liveness.ts';
+import { misplacedTablets } from '../../cluster/placement/balance.ts';
+import type { Door } from '../../doors/common/door.ts';
+import type { RequestWindow } from '../../doors/common/request-window.ts';
+import { vectorMemory } from '../../doors/common/vectors/vector-cache.ts';
+import type { PostgresGroups } from '../../pg/databases/postgres-groups.ts';
+import type { PostgresGroup } from '../../pg/group/postgres-group.ts';
+import type { BlockingReads } from '../blocking-reads.ts';
 import { clusterStatus } from './cluster-status-of.ts';
 import type { DiskUsage } from './disk-usage.ts';
 import { groupStatus } from './postgres-status.ts';
-import type { CertificateFiles } from './tls/certificate-files.ts';
+import type { CertificateFiles } from '../tls/certificate-files.ts';
 
 export function registerNodeMetrics(
   metrics: Metrics,

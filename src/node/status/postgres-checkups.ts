@@ -1,8 +1,8 @@
 /** What `folkmoot doctor` asks the PostgreSQL servers themselves. It enters every database, so nothing repeats it unasked. */
-import type { PostgresCheckup } from '../admin/doctor/checkup.ts';
-import type { Clock } from '../base/clock.ts';
-import type { Rpc } from '../cluster/transport/rpc.ts';
-import { askInstalledFiles } from '../pg/extensions/installed-files.ts';
+import type { PostgresCheckup } from '../../admin/doctor/checkup.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Rpc } from '../../cluster/transport/rpc.ts';
+import { askInstalledFiles } from '../../pg/extensions/installed-files.ts';
 import {
   askDatabases,
   type DatabaseAnswers,
@@ -12,10 +12,10 @@ import {
   librariesIn,
   librariesSetIn,
   neededFiles,
-} from '../pg/extensions/needed-files.ts';
-import { askServer } from '../pg/group/ask-server.ts';
-import type { PostgresGroup } from '../pg/group/postgres-group.ts';
-import { SUBSCRIPTION_GUARD } from '../postgres-rules/names.ts';
+} from '../../pg/extensions/needed-files.ts';
+import { askServer } from '../../pg/group/ask-server.ts';
+import type { PostgresGroup } from '../../pg/group/postgres-group.ts';
+import { SUBSCRIPTION_GUARD } from '../../postgres-rules/names.ts';
 import { askBlockingTransactions } from './blocking-transactions.ts';
 
 const PRELOADED = 'shared_preload_libraries';

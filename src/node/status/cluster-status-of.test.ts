@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { tabletOf } from '../cluster/metadata/membership-changes.ts';
-import { onNodes, withoutRecall } from '../cluster/metadata/tablet-record.ts';
-import { Model } from '../cluster/placement/model.test-support.ts';
+import { tabletOf } from '../../cluster/metadata/membership-changes.ts';
+import { onNodes, withoutRecall } from '../../cluster/metadata/tablet-record.ts';
+import { Model } from '../../cluster/placement/model.test-support.ts';
 import { isUnderReplicated } from './cluster-status-of.ts';
 
 test('a copy that was called off does not make up for a dead replica, but the source of a move counts', () => {

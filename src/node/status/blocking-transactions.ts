@@ -1,6 +1,6 @@
 /** The transactions on a server that hold others up, for `folkmoot doctor`. Nothing ends them unless a limit is set. */
-import type { BlockingTransaction } from '../admin/doctor/checkup.ts';
-import type { Ask } from '../pg/group/ask-server.ts';
+import type { BlockingTransaction } from '../../admin/doctor/checkup.ts';
+import type { Ask } from '../../pg/group/ask-server.ts';
 
 /** Shorter waits for a lock are everyday work. */
 const WAITED_S = 5;

@@ -1,8 +1,8 @@
 /** What the console's history records of this node's store and replication. */
-import type { Cluster } from '../cluster/cluster.ts';
-import { knownLagOf } from '../cluster/metadata/replica-progress.ts';
-import type { NodeWorkings } from '../console-api/console-node.ts';
-import type { PostgresGroup } from '../pg/group/postgres-group.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { knownLagOf } from '../../cluster/metadata/replica-progress.ts';
+import type { NodeWorkings } from '../../console-api/console-node.ts';
+import type { PostgresGroup } from '../../pg/group/postgres-group.ts';
 import { groupStatus } from './postgres-status.ts';
 
 /** Lag is told by who leads: a replica that is cut off does not know what it misses. */

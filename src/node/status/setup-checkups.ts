@@ -2,14 +2,14 @@
 
 import { readFileSync } from 'node:fs';
 import { availableParallelism, hostname } from 'node:os';
-import { trustOf } from '../admin/admin-access.ts';
-import type { LoginCheckup, NodeSetup } from '../admin/doctor/checkup.ts';
-import { memoryBudget_bytes } from '../base/process-memory.ts';
-import type { AccessControl } from '../cluster/access/access-control.ts';
-import { hasWellKnownPassword, type Openness } from '../cluster/access/well-known-logins.ts';
-import type { BlockingReads } from './blocking-reads.ts';
-import type { NodeOptions } from './node-api.ts';
-import type { CertificateFiles } from './tls/certificate-files.ts';
+import { trustOf } from '../../admin/admin-access.ts';
+import type { LoginCheckup, NodeSetup } from '../../admin/doctor/checkup.ts';
+import { memoryBudget_bytes } from '../../base/process-memory.ts';
+import type { AccessControl } from '../../cluster/access/access-control.ts';
+import { hasWellKnownPassword, type Openness } from '../../cluster/access/well-known-logins.ts';
+import type { BlockingReads } from '../blocking-reads.ts';
+import type { NodeOptions } from '../node-api.ts';
+import type { CertificateFiles } from '../tls/certificate-files.ts';
 
 export function setupOf(
   options: NodeOptions,

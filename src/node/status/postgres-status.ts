@@ -4,14 +4,14 @@ import type {
   PostgresMoveStatus,
   PostgresServerStatus,
   PostgresStatus,
-} from '../admin/cluster-status.ts';
-import { lastMove, readDatabases } from '../pg/databases/directory.ts';
-import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
-import type { PostgresGroup } from '../pg/group/postgres-group.ts';
-import { LOST_SLOT_MS } from '../pg/group/slots/slot-rules.ts';
-import { MOVE_WAITS } from '../pg/planned/old-transactions.ts';
-import { withoutMark } from '../postgres-rules/defaults.ts';
-import { formatLsn } from '../postgres-rules/lsn.ts';
+} from '../../admin/cluster-status.ts';
+import { lastMove, readDatabases } from '../../pg/databases/directory.ts';
+import type { PostgresGroups } from '../../pg/databases/postgres-groups.ts';
+import type { PostgresGroup } from '../../pg/group/postgres-group.ts';
+import { LOST_SLOT_MS } from '../../pg/group/slots/slot-rules.ts';
+import { MOVE_WAITS } from '../../pg/planned/old-transactions.ts';
+import { withoutMark } from '../../postgres-rules/defaults.ts';
+import { formatLsn } from '../../postgres-rules/lsn.ts';
 
 export function postgresStatus(
   groups: PostgresGroups,

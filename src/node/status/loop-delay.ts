@@ -3,7 +3,7 @@
  * times a second, so while the loop has little to do, the timer is a slower one that runs anyway, and only its lateness counts.
  */
 import { createHistogram, type Histogram } from 'node:perf_hooks';
-import type { Clock, Timer } from '../base/clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 
 const FINE_MS = 10;
 const COARSE_MS = 50;

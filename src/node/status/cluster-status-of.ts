@@ -1,16 +1,16 @@
 /** The picture that `status` and `/api/status` give, from what this node knows. */
 
-import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
-import { VERSION } from '../base/package.ts';
-import { openRestore } from '../cluster/backup/records.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { METADATA_TABLET, type Metadata, type TabletRecord } from '../cluster/metadata/metadata.ts';
-import { awaitingNodes, incoming, rebuildingNodes, recallable } from '../cluster/metadata/tablet-record.ts';
-import { misplacedTablets } from '../cluster/placement/balance.ts';
-import { replicasWanted } from '../cluster/placement/replication-factor.ts';
-import type { NodeId } from '../cluster/view.ts';
-import { DATABASES_SECTION, physicalDatabasesIn } from '../doors/redis/execution/database-map.ts';
-import { nodeOf } from '../tablet/replica-id.ts';
+import type { ClusterStatus, MoveStatus } from '../../admin/cluster-status.ts';
+import { VERSION } from '../../base/package.ts';
+import { openRestore } from '../../cluster/backup/records.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { METADATA_TABLET, type Metadata, type TabletRecord } from '../../cluster/metadata/metadata.ts';
+import { awaitingNodes, incoming, rebuildingNodes, recallable } from '../../cluster/metadata/tablet-record.ts';
+import { misplacedTablets } from '../../cluster/placement/balance.ts';
+import { replicasWanted } from '../../cluster/placement/replication-factor.ts';
+import type { NodeId } from '../../cluster/view.ts';
+import { DATABASES_SECTION, physicalDatabasesIn } from '../../doors/redis/execution/database-map.ts';
+import { nodeOf } from '../../tablet/replica-id.ts';
 
 export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus {
   const view = cluster.view();
