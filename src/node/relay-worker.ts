@@ -6,7 +6,7 @@ import type { Connection } from '../base/network.ts';
 import { DialledTunnel } from '../cluster/transport/tunnel.ts';
 import { type Channel, Multiplexer } from '../pg/relay/multiplexer.ts';
 import type { RelayRequest } from '../pg/relay/relay.ts';
-import { delayedDialler } from './delayed-network.ts';
+import { delayedDialler } from './faults/delayed-network.ts';
 import { RealClock } from './system/real-clock.ts';
 import { SocketConnection } from './system/real-network.ts';
 import { diallerWith, type PeerCredentials } from './tls/transition.ts';

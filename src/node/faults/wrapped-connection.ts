@@ -1,5 +1,5 @@
 /** A connection that passes everything on to another one. Injected faults change a part of that. */
-import type { Connection } from '../base/network.ts';
+import type { Connection } from '../../base/network.ts';
 
 const nothing = (): void => undefined;
 

@@ -3,8 +3,8 @@
  * Heartbeats are delayed in cluster/liveness/delayed-datagrams.ts.
  */
 
-import { LinkDelays } from '../base/link-delays.ts';
-import type { Connection, Network } from '../base/network.ts';
+import { LinkDelays } from '../../base/link-delays.ts';
+import type { Connection, Network } from '../../base/network.ts';
 import { WrappedConnection } from './wrapped-connection.ts';
 
 /** As TCP's window: a writer is told to wait while so much is on its way. */

@@ -2,8 +2,8 @@
  * Fault injection: what packet loss does to TCP. No byte is lost, but a stream stands still until the missing segment has been
  * sent again.
  */
-import type { Connection, Listener, Network } from '../base/network.ts';
-import type { Prng } from '../base/prng.ts';
+import type { Connection, Listener, Network } from '../../base/network.ts';
+import type { Prng } from '../../base/prng.ts';
 import { WrappedConnection } from './wrapped-connection.ts';
 
 /** Linux's least retransmission timeout. It doubles when the segment is lost again. */
