@@ -3,9 +3,9 @@ import { access } from 'node:fs/promises';
 import { isThere } from '../base/absence.ts';
 import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
 import { readIdentity } from '../cluster/membership/identity.ts';
+import { processesFolder, processFolder, storedProcesses } from '../node/machine/process-folders.ts';
 import { type FolderLock, lockFolder } from '../node/system/folder-lock.ts';
 import { keepOwner } from '../node/system/folder-owner.ts';
-import { processesFolder, processFolder, storedProcesses } from '../node/machine/process-folders.ts';
 import { RealDisk } from '../node/system/real-disk.ts';
 
 /**

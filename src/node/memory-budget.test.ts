@@ -10,9 +10,9 @@ import { ClientMemory, type ClientMemoryOptions } from '../doors/common/client-m
 import { WindowShare } from '../doors/common/request-window.ts';
 import { startDoor } from '../doors/cql/conformance/test-door.test-support.ts';
 import { startDoors } from '../doors/redis/door.test-support.ts';
-import { fittedToMemory } from './system/machine-limits.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { completeNodeOptions } from './options.ts';
+import { fittedToMemory } from './system/machine-limits.ts';
 
 const MIB = 1_024 * 1_024;
 const TIMEOUT = { timeout: 20_000 };

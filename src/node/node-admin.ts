@@ -17,20 +17,20 @@ import { isToJoin } from '../pg/group/members/wanted-voters.ts';
 import { PlannedOperations } from '../pg/planned/planned-operations.ts';
 import { pretendFull } from '../storage/free-space.ts';
 import { checkRuleCanHold } from './admin-users.ts';
-import { gatherCheckup } from './status/checkups.ts';
-import { clusterStatus, movesOf } from './status/cluster-status-of.ts';
 import { stepAfterForming } from './forming.ts';
 import { setMachineDrained } from './machine/machine-drain.ts';
 import type { SupervisorLink } from './machine/supervisor-link.ts';
 import { NodeDrain } from './node-drain.ts';
 import type { NodeParts } from './node-parts.ts';
-import { workingsOf } from './status/node-workings.ts';
 import { NodePlans } from './plans.ts';
-import { checkGroup } from './status/postgres-checkups.ts';
 import { POSTGRES_PATIENCE_MS } from './postgres-groups.ts';
+import { StandbySurvey } from './standby-survey.ts';
+import { gatherCheckup } from './status/checkups.ts';
+import { clusterStatus, movesOf } from './status/cluster-status-of.ts';
+import { workingsOf } from './status/node-workings.ts';
+import { checkGroup } from './status/postgres-checkups.ts';
 import { postgresStatus } from './status/postgres-status.ts';
 import { checkLogins } from './status/setup-checkups.ts';
-import { StandbySurvey } from './standby-survey.ts';
 import { storeAdmin } from './store-admin.ts';
 
 /** The answers that depend on how far the node is with starting or stopping. */

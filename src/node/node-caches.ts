@@ -9,9 +9,9 @@ import type { CacheBudget } from '../doors/common/cache-budget.ts';
 import { vectorMemory } from '../doors/common/vectors/vector-cache.ts';
 import { gatheringMemory } from '../doors/redis/search/gathering.ts';
 import { CacheSizes, type SizedCache } from './cache-sizes.ts';
-import { processMemory } from './system/machine-limits.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import type { NodeOptions } from './node-api.ts';
+import { processMemory } from './system/machine-limits.ts';
 
 /** Cached values lie outside V8's heap, but the objects of their blocks take 1/128 as much within it: at most an eighth of the heap. */
 const CACHED_BYTES_PER_HEAP_BYTE = 16;

@@ -17,7 +17,6 @@ import { FIRST_GROUP } from '../pg/group/group-record.ts';
 import { needsVoter } from '../pg/group/members/suspicion.ts';
 import { movePrimaries } from '../pg/planned/primary-mover.ts';
 import { makeAdminPort } from './admin-port.ts';
-import { type FolderLock, lockFolder } from './system/folder-lock.ts';
 import { form, formWhenAllAreThere } from './forming.ts';
 import { honourAccessOptions } from './later-superuser.ts';
 import { machineFieldsOf } from './machine/process-options.ts';
@@ -28,8 +27,9 @@ import type { NodeApi, NodeOptions } from './node-api.ts';
 import { assembleNode, type LifeCallbacks, type NodeParts } from './node-parts.ts';
 import { checkOlderFolder } from './older-folder.ts';
 import { makeRoomToStart } from './open-store.ts';
-import { ownAddress, warnOfOtherFamily } from './system/own-name.ts';
 import { untilServing } from './postgres-groups.ts';
+import { type FolderLock, lockFolder } from './system/folder-lock.ts';
+import { ownAddress, warnOfOtherFamily } from './system/own-name.ts';
 import { closeToOthers } from './system/private-folder.ts';
 
 /** How often `start` looks whether everything serves. */

@@ -33,19 +33,23 @@ import { GROUP_SECTION } from '../pg/group/group-record.ts';
 import { Wal } from '../storage/wal/wal.ts';
 import { AuditFile } from './audit-file.ts';
 import { BlockingReads } from './blocking-reads.ts';
-import { serveVitals } from './status/checkups.ts';
-import { delayedNetwork } from './faults/delayed-network.ts';
-import { DiskUsage } from './status/disk-usage.ts';
 import { makeDoors } from './doors.ts';
-import { fileSharesHere } from './system/file-limits.ts';
-import { LoopDelay } from './status/loop-delay.ts';
+import { delayedNetwork } from './faults/delayed-network.ts';
 import { LossyNetwork } from './faults/lossy-network.ts';
 import type { MachineProcess } from './machine/supervisor-link.ts';
-import { clientBuffer_bytes_max } from './system/machine-limits.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { nameOf, parseMember } from './node-address.ts';
 import type { NodeOptions } from './node-api.ts';
 import { makeMemoryBudget } from './node-caches.ts';
+import { openStore, STORE_FOLDER, type StoreOpening, sparesIn } from './open-store.ts';
+import { peerGate } from './peer-gate.ts';
+import { LocalServers } from './postgres.ts';
+import type { ProxyOptions } from './proxy-gate.ts';
+import { recoverSections } from './recover-sections.ts';
+import { RelayThreads } from './relay-threads.ts';
+import { serveVitals } from './status/checkups.ts';
+import { DiskUsage } from './status/disk-usage.ts';
+import { LoopDelay } from './status/loop-delay.ts';
 import {
   registerCertificateMetrics,
   registerDiskMetrics,
@@ -53,21 +57,17 @@ import {
   registerNodeMetrics,
   registerPostgresMetrics,
 } from './status/node-metrics.ts';
-import { openStore, STORE_FOLDER, type StoreOpening, sparesIn } from './open-store.ts';
-import { peerGate } from './peer-gate.ts';
-import { LocalServers } from './postgres.ts';
-import type { ProxyOptions } from './proxy-gate.ts';
+import { setupOf } from './status/setup-checkups.ts';
+import { UnsentHeartbeats } from './status/unsent-heartbeats.ts';
+import { StoreConversion } from './store-conversion.ts';
+import { fileSharesHere } from './system/file-limits.ts';
+import { clientBuffer_bytes_max } from './system/machine-limits.ts';
 import { RealClock } from './system/real-clock.ts';
 import { RealDisk } from './system/real-disk.ts';
-import { recoverSections } from './recover-sections.ts';
-import { RelayThreads } from './relay-threads.ts';
-import { setupOf } from './status/setup-checkups.ts';
-import { StoreConversion } from './store-conversion.ts';
+import { WatchedDisk } from './system/watched-disk.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
 import { checkedSecret, SecretFile } from './tls/secret-file.ts';
 import { peerNetwork } from './tls/transition.ts';
-import { UnsentHeartbeats } from './status/unsent-heartbeats.ts';
-import { WatchedDisk } from './system/watched-disk.ts';
 import { WorkerLiveness } from './worker-liveness.ts';
 
 /** The metadata leader and `folkmoot remove` wait for the doors of a removed node, but not for minutes. */

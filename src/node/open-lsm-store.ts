@@ -8,11 +8,11 @@ import { LocalRunner } from '../storage/lsm/local-runner.ts';
 import { LsmStore, STORE_SIZES } from '../storage/lsm/lsm-store.ts';
 import type { StoreSizes } from '../storage/lsm/merger.ts';
 import type { StoreThreadCode } from '../storage/thread/thread-code.ts';
+import { StoreThread } from './store-thread.ts';
 import { STORE_FILES_MIN } from './system/file-limits.ts';
 import { pageCache } from './system/page-cache.ts';
 import { RealClock } from './system/real-clock.ts';
 import { RealDisk } from './system/real-disk.ts';
-import { StoreThread } from './store-thread.ts';
 
 /** What does not fit is read again from the kernel's cache, or the disk. */
 const INDEX_BYTES_MAX = share_bytes('fileIndexes');

@@ -16,8 +16,8 @@ import { silentLogger } from '../base/log.ts';
 import { writeLmdbFolder } from '../migrations/lmdb/lmdb.test-support.ts';
 import { storeChange } from '../storage/ordered-store.ts';
 import { openStore, sparesIn } from './open-store.ts';
-import { RealDisk } from './system/real-disk.ts';
 import { surveyFolder } from './survey-folder.ts';
+import { RealDisk } from './system/real-disk.ts';
 
 function newFolder(): string {
   const root = mkdtempSync(join(tmpdir(), 'folkmoot-store-'));

@@ -18,8 +18,8 @@ import type { LsmStore } from '../storage/lsm/lsm-store.ts';
 import { ReadBackError } from '../storage/lsm/read-back.ts';
 import { giveUpReserve } from '../storage/lsm/reserve.ts';
 import { StoreThreadCode } from '../storage/thread/thread-code.ts';
-import { namesIn, removeTree } from './system/mount-points.ts';
 import { openLsmStore } from './open-lsm-store.ts';
+import { namesIn, removeTree } from './system/mount-points.ts';
 import { RealClock } from './system/real-clock.ts';
 import { RealDisk } from './system/real-disk.ts';
 

@@ -8,8 +8,8 @@ import { OPTIONS, type OptionValues } from '../base/options.ts';
 import { allPorts, type NodePorts, portsBy } from '../base/ports.ts';
 import { readConfigFile } from './config-file.ts';
 import { NO_USERS } from './first-access.ts';
-import { fittedToMemory, memoryLimit_bytes } from './system/machine-limits.ts';
 import type { Announce, NodeOptions } from './node-api.ts';
+import { fittedToMemory, memoryLimit_bytes } from './system/machine-limits.ts';
 
 /** Flags, then the environment, then the config file that one of these names. */
 export async function loadOptions(

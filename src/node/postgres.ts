@@ -21,8 +21,8 @@ import {
   type SystemUser,
 } from '../pg/server/system-user.ts';
 import { isStderrCongested } from './logger.ts';
-import { namesIn, removeTree } from './system/mount-points.ts';
 import type { NodeOptions } from './node-api.ts';
+import { namesIn, removeTree } from './system/mount-points.ts';
 
 /** Below the data folder, with the id of any group but the first; it belongs to the user of PostgreSQL. */
 const POSTGRES_FOLDER = 'postgres';

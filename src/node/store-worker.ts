@@ -9,8 +9,8 @@ import type { StoredFile } from '../storage/lsm/layout.ts';
 import { CellOrder } from '../storage/overlay/cell-order.ts';
 import { KeyTable } from '../storage/overlay/key-table.ts';
 import { TableChanges } from '../storage/overlay/table-changes.ts';
-import { RealDisk } from './system/real-disk.ts';
 import type { FromWorker, JobFailure, Order, SharedTables, ToWorker } from './store-thread.ts';
+import { RealDisk } from './system/real-disk.ts';
 
 const port = parentPort as MessagePort;
 const disk = new RealDisk();

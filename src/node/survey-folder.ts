@@ -14,8 +14,8 @@ import { recoverLog } from '../storage/wal/recovery.ts';
 import { readMetas } from '../tablet/tablet-meta.ts';
 import { openStore, SPARE_FOLDER, STORE_FOLDER, SURVEY_FOLDER } from './open-store.ts';
 import { lastGroupIn } from './postgres.ts';
-import { RealDisk } from './system/real-disk.ts';
 import { needRoom, roomToConvert } from './store-conversion.ts';
+import { RealDisk } from './system/real-disk.ts';
 
 export interface FolderSurvey extends Omit<Survey, 'metadataReplica'> {
   readonly postgres: readonly [GroupId, GroupRecord][];

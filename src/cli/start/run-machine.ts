@@ -2,13 +2,13 @@
 import { FolkmootError } from '../../base/errors.ts';
 import type { OptionValues } from '../../base/options.ts';
 import { readIdentity } from '../../cluster/membership/identity.ts';
-import { type FolderLock, lockFolder } from '../../node/system/folder-lock.ts';
 import { type ParentOrder, report } from '../../node/launch/supervision.ts';
 import type { RootLogger } from '../../node/logger.ts';
 import { finishDiscards, processesFolder, processFolder, storedProcesses } from '../../node/machine/process-folders.ts';
 import { Supervisor } from '../../node/machine/supervisor.ts';
 import { checkOlderFolder } from '../../node/older-folder.ts';
 import { nodeOptionsFrom } from '../../node/options.ts';
+import { type FolderLock, lockFolder } from '../../node/system/folder-lock.ts';
 import { RealDisk } from '../../node/system/real-disk.ts';
 import type { CommandContext } from '../command.ts';
 

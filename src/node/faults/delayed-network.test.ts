@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { LinkDelays } from '../../base/link-delays.ts';
 import type { Connection } from '../../base/network.ts';
-import { delayedDialler, delayedNetwork } from './delayed-network.ts';
 import { RealNetwork } from '../system/real-network.ts';
+import { delayedDialler, delayedNetwork } from './delayed-network.ts';
 
 test('bytes keep their order while the delay changes, and the end comes after them', async () => {
   const delays = new LinkDelays();

@@ -6,8 +6,8 @@ import { VERSION } from '../../base/package.ts';
 import { count, finite, flag, listOf, optional, orNull, recordOf, text } from '../../base/shape.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Procedure } from '../../cluster/transport/rpc.ts';
-import type { DiskUsage } from './disk-usage.ts';
 import type { CertificateFiles } from '../tls/certificate-files.ts';
+import type { DiskUsage } from './disk-usage.ts';
 import type { UnsentHeartbeats } from './unsent-heartbeats.ts';
 
 const VITALS: Procedure<boolean, NodeVitals> = {

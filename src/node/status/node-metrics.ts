@@ -11,10 +11,10 @@ import { vectorMemory } from '../../doors/common/vectors/vector-cache.ts';
 import type { PostgresGroups } from '../../pg/databases/postgres-groups.ts';
 import type { PostgresGroup } from '../../pg/group/postgres-group.ts';
 import type { BlockingReads } from '../blocking-reads.ts';
+import type { CertificateFiles } from '../tls/certificate-files.ts';
 import { clusterStatus } from './cluster-status-of.ts';
 import type { DiskUsage } from './disk-usage.ts';
 import { groupStatus } from './postgres-status.ts';
-import type { CertificateFiles } from '../tls/certificate-files.ts';
 
 export function registerNodeMetrics(
   metrics: Metrics,

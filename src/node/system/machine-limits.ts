@@ -4,9 +4,9 @@ import { type Portion, partOf, type Share, share_bytes } from '../../base/memory
 import type { OptionName } from '../../base/options.ts';
 import { memoryBudget_bytes, usedMemory_bytes } from '../../base/process-memory.ts';
 import { OVERLAY_BYTES_MAX } from '../../cluster/replicas/make-host.ts';
-import { releaseMemory } from './garbage.ts';
 import type { ProcessMemory } from '../memory-budget.ts';
 import type { NodeOptions } from '../node-api.ts';
+import { releaseMemory } from './garbage.ts';
 
 const MIB = 1_024 * 1_024;
 /** From here on the defaults fit. */
