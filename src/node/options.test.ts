@@ -94,6 +94,7 @@ test('every option of a node gets its value', async () => {
     'max-clients': '5',
     listen: '10.0.0.1',
     zone: 'east',
+    'admin-trust': 'none',
     'tls-dir': '/certs',
     'peer-secret': 'c'.repeat(64),
     'postgres-bin': '/pg/bin',

@@ -12,8 +12,8 @@ const PORT = 7_071;
 const PREFIX_BYTES = 8;
 
 const member: Hello = {
-  versionMin: 1,
-  versionMax: 3,
+  versionMin: 6,
+  versionMax: 7,
   kind: HelloKind.member,
   clusterId: CLUSTER,
   from: 2,

@@ -162,27 +162,6 @@ function storeEarlierSeal(files: Files, chain: string, number: number, time_ms: 
   return files.putJson(`seals/${chain}/0000000${number}-${time_ms}-0123abcd`, { clusterId: 'one' });
 }
 
-test('one that was replaced by an earlier release saves nothing behind the seals of that release', async () => {
-  const target = new FolderTarget(newFolder());
-  const { files, writer, storeFull } = await takeOver(target);
-  const full = await storeFull(10);
-  const parent = await writer.commit({ ...full, parent: await writer.commit(full) });
-  await storeEarlierSeal(files, full.chain, 3, 20);
-  await target.remove('writer');
-  await expect(writer.commit({ ...full, parent, time_ms: 30 })).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
-  await expect(writer.newestFull()).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
-  const { name } = await (await takeOver(target)).writer.commit({ ...full, parent, time_ms: 40 });
-  expect((await sealsIn(files)).at(-1)).toMatchObject({ name });
-});
-
-test('a late seal of an earlier release is noticed', async () => {
-  const { files, writer, storeFull } = await takeOver(new FolderTarget(newFolder()));
-  const full = await storeFull(30);
-  const parent = await writer.commit(full);
-  await storeEarlierSeal(files, writer.newChain(20), 1, 20);
-  await expect(writer.commit({ ...full, parent, time_ms: 40 })).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
-});
-
 test('one whose successor has come and gone leaves no seal that looks like a wrong clock', async () => {
   const target = new FolderTarget(newFolder());
   const old = await takeOver(target);

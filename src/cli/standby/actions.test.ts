@@ -1,7 +1,6 @@
 /** What the commands say and refuse, against clusters that have only the record's own rules. */
 import { expect, test, vi } from 'vitest';
 import { describeError } from '../../base/errors.ts';
-import { malformed } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import type { SurveyRequest, TargetReport } from '../../cluster/standby/survey.ts';
 import { type Change, changed, FIRST_PRIMARY, newStandby } from '../../cluster/standby/transitions.ts';
@@ -87,8 +86,6 @@ test('a switch says that no write was lost only if it has looked', async () => {
   clusterAt('east', FIRST_PRIMARY);
   expect(await outcome()).toContain('no write was lost');
   // The run that has handed over may have been forced.
-  expect(await outcome()).toMatch(withoutClaim);
-  clusterAt('east', FIRST_PRIMARY).answers['standby-survey'] = () => Promise.reject(malformed('no such request'));
   expect(await outcome()).toMatch(withoutClaim);
 });
 

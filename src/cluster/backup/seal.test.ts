@@ -61,7 +61,10 @@ test('a release that comes late leaves the hold of the next seal alone', async (
   const clock = { monotonic_ms: () => 0, after: () => ({ cancel: () => undefined }) };
   const host = { get: () => tablet, markDirty: () => undefined };
   const node = { clock, host, view: () => ({}) };
-  const holds = new Holds({ node, serve: handlers.set.bind(handlers) } as unknown as Requests);
+  const holds = new Holds({
+    node,
+    serve: (name: string, _shape: unknown, handler: Handler<unknown>) => handlers.set(name, handler),
+  } as unknown as Requests);
   const [first, second] = [Buffer.from('first'), Buffer.from('second')];
   for (const name of [first, second]) {
     holds.letGo();
@@ -79,7 +82,10 @@ test('a hold that has run out and let a write pass fails its seal', async () => 
   await rig.found([1]);
   const station = await rig.elect(1);
   const node = { clock: rig.clock, host: station.host, view: () => ({}) };
-  new Holds({ node, serve: handlers.set.bind(handlers) } as unknown as Requests);
+  new Holds({
+    node,
+    serve: (name: string, _shape: unknown, handler: Handler<unknown>) => handlers.set(name, handler),
+  } as unknown as Requests);
   const cuts = (await handlers.get('hold')?.({ tablets: [TABLET], hold_ms: 15 }, NO_DATA))?.result;
   await rig.run(station, put('k', 'v'));
   const released = Promise.resolve(handlers.get('release')?.(cuts, NO_DATA)).catch((error: unknown) => error);

@@ -14,8 +14,8 @@ import { CLUSTER, Station } from './rig.test-support.ts';
 import { ManualClock, MemoryNetwork } from './world.test-support.ts';
 
 const hello: Hello = {
-  versionMin: 1,
-  versionMax: 3,
+  versionMin: 6,
+  versionMax: 7,
   kind: HelloKind.member,
   clusterId: CLUSTER,
   from: 2,
@@ -96,9 +96,9 @@ describe('the hello and its answer', () => {
 
 describe('judging a hello', () => {
   it('picks the highest common version', () => {
-    expect(commonVersion(1, 3)).toBe(3);
+    expect(commonVersion(3, 6)).toBe(6);
     expect(commonVersion(1, 9)).toBe(7);
-    expect(commonVersion(1, 2)).toBe(0);
+    expect(commonVersion(3, 5)).toBe(0);
     expect(commonVersion(8, 9)).toBe(0);
   });
 

@@ -151,8 +151,8 @@ describe('a strict node', () => {
     const [a] = (await meet('strict', 'strict')) as [Station];
     const ends: string[] = [];
     const hello = encodeHello({
-      versionMin: 1,
-      versionMax: 3,
+      versionMin: 6,
+      versionMax: 7,
       kind: HelloKind.member,
       clusterId: CLUSTER,
       from: 2,

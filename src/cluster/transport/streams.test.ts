@@ -301,8 +301,8 @@ describe('bulk streams', () => {
       connection.onConnect = () =>
         connection.write(
           encodeHello({
-            versionMin: 1,
-            versionMax: 3,
+            versionMin: 6,
+            versionMax: 7,
             kind: HelloKind.bulk,
             clusterId: CLUSTER,
             from: 1,
@@ -396,8 +396,8 @@ describe('guests', () => {
     connection.onConnect = () =>
       connection.write(
         encodeHello({
-          versionMin: 1,
-          versionMax: 3,
+          versionMin: 6,
+          versionMax: 7,
           kind: HelloKind.guest,
           clusterId: '0'.repeat(32),
           from: 0,

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { NEW_MEMBER } from '../durable-state.ts';
-import type { MemberReport } from '../group-calls.ts';
 import { type GroupRecord, learnersOf, openChange, pledgesNeeded } from '../group-record.ts';
 import { changeGroup, type GroupRequest } from '../group-rules.ts';
 import { mayJoin } from '../next-step.ts';
@@ -74,11 +73,6 @@ test('a completion that comes late completes no other change, and none in anothe
   const election = apply(first, { type: 'suspect', epoch: first.epoch, node: 1, successor: 2 });
   expect(openChange(election)).toBeNull();
   expect(apply(election, late)).toBe(election);
-});
-
-test('nothing changes under a primary with older software', () => {
-  const report = (): MemberReport => ({ role: 'primary', replayed: '1', note: '' });
-  expect(planMembers({ ...planInput(THREE, [1]), report })).toBeNull();
 });
 
 test('a server that an override gave up keeps its data, and so does one with another database', () => {
