@@ -321,3 +321,35 @@ test('a view is replaced when its table is truncated meanwhile', async () => {
   await run('TRUNCATE t', 'INSERT INTO t (g, p, c, v) VALUES (1, 1, 3, 1.5)');
   await expect.poll(() => run(BY_VALUE), POLL).toEqual(['1.5 | 3 | 1']);
 });
+
+test.each(['c', 'd, c'])('a key (%s) whose type gets a decimal field needs no migration', async (clustering) => {
+  upgrade();
+  vi.spyOn(DecimalSweep.prototype, 'run').mockReturnValue();
+  const insert = (c: string, n: number): string => `INSERT INTO t (p, d, c, v, n) VALUES (1, 1, ${c}, ${c}, ${n})`;
+  const present = ['p', 'v', ...clustering.split(', ')].map((name) => `${name} IS NOT NULL`).join(' AND ');
+  await run(
+    'CREATE TYPE price (unit text)',
+    `CREATE TABLE t (p int, d decimal, c frozen<price>, v frozen<price>, n int, PRIMARY KEY (p, ${clustering}))`,
+    `CREATE MATERIALIZED VIEW by_v AS SELECT * FROM t WHERE ${present} PRIMARY KEY (p, v, ${clustering})`,
+    insert("{unit: 'a'}", 1),
+  );
+  await expect.poll(() => run('SELECT n FROM by_v'), POLL).toEqual(['1']);
+  await run('ALTER TYPE price ADD amount decimal');
+  expect(await run("SELECT n FROM by_v WHERE p = 1 AND v = {unit: 'a'}")).toEqual(['1']);
+  await run(insert("{unit: 'a'}", 2), insert("{unit: 'b', amount: 1.5}", 3), insert("{unit: 'b', amount: 1.50}", 4));
+  expect(await run('SELECT n FROM t')).toEqual(['2', '4']);
+  await expect.poll(() => run('SELECT n FROM by_v'), POLL).toEqual(['2', '4']);
+  expect(await run("SELECT n FROM by_v WHERE p = 1 AND v = {unit: 'b', amount: 1.500}")).toEqual(['4']);
+});
+
+test('an old table is still migrated when the type of another key column gets a decimal field first', async () => {
+  await run(
+    'CREATE TYPE price (unit text)',
+    'CREATE TABLE t (p int, d decimal, c frozen<price>, PRIMARY KEY (p, d, c))',
+    "INSERT INTO t (p, d, c) VALUES (1, 2.0, {unit: 'a'})",
+  );
+  serveOldSchema(door.catalog, () => false);
+  await run('ALTER TYPE price ADD amount decimal');
+  upgrade();
+  await expect.poll(() => run('SELECT d FROM t WHERE p = 1 AND d = 2'), POLL).toEqual(['2.0']);
+});

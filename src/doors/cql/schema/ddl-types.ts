@@ -4,20 +4,23 @@ import { invalidRequest } from '../errors.ts';
 import type { AlterType, CreateType, DropType, FieldDefinition, TypeSyntax } from '../language/ast.ts';
 import { printType } from '../language/print-expression.ts';
 import { quotedName } from '../types/data-type.ts';
+import { hasDecimals } from '../types/decimal-scales.ts';
 import { keyspaceNameOf, keyspaceOfName } from './ddl-keyspaces.ts';
 import {
+  keyedByValue,
   RECORD_FORMAT,
   storedType,
   type TableRecord,
   type TypeRecord,
   tableKey,
+  tableRecord,
   tableRecords,
   typeKey,
   typesIn,
 } from './records.ts';
 import { routineName, routinesIn } from './routines.ts';
 import type { DdlContext, DdlReply } from './schema-change.ts';
-import { parseStoredType, referencesUserType, resolveType } from './type-syntax.ts';
+import { type FindsType, parseStoredType, referencesUserType, resolveType } from './type-syntax.ts';
 
 type Field = TypeRecord['fields'][number];
 
@@ -71,12 +74,29 @@ export function alterType(statement: AlterType, context: DdlContext): DdlReply {
     checkNesting(records, { keyspace, name, fields }, all);
   }
   const kept = record.keyFields === undefined ? { keyFields: record.fields.length, mayBeShorter: true } : {};
+  const before = typesIn({ get: (key) => (key === typeKey(keyspace, name) ? record : records.get(key)) });
   records.put(typeKey(keyspace, name), { ...record, ...kept, fields } satisfies TypeRecord);
   // Tables are other tables when a type of theirs is another one, so that what was planned with the old one is planned anew.
   for (const table of tablesUsing(records, keyspace, name)) {
-    records.put(tableKey(keyspace, table.name), { ...table, version: records.nextVersion });
+    const columns = withFirstDecimals(table, records, before);
+    records.put(tableKey(keyspace, table.name), { ...table, columns, version: records.nextVersion });
   }
   return { change: 'UPDATED', target: 'TYPE', keyspace, name };
+}
+
+/**
+ * Clustering columns that get their first decimal are keyed by value at once. No stored key has such a decimal, so there is nothing to
+ * migrate, and the table need not refuse requests meanwhile. `before` finds the types as they were.
+ */
+function withFirstDecimals(table: TableRecord, records: CatalogRecords, before: FindsType): TableRecord['columns'] {
+  const { keyspace, columns, view } = table;
+  const base = view === undefined ? table : (tableRecord(records, keyspace, view.base) as TableRecord);
+  const hasByValue = (some: TableRecord['columns']): boolean => some.some(({ byValue }) => byValue);
+  // The migration of a table of 0.1 or 0.2 begins only while none of its columns is keyed by value.
+  if (!hasByValue(base.columns) && hasByValue(keyedByValue(base.columns, keyspace, before))) return columns;
+  return keyedByValue(columns, keyspace, typesIn(records)).map((column, at) =>
+    hasDecimals(parseStoredType(column.type, keyspace, before)) ? (columns[at] as typeof column) : column,
+  );
 }
 
 /** Refuses a change that gives one of the `affected` types too many fields. */
