@@ -4,6 +4,7 @@ import { SEARCH_DATA_SPACE, SEARCH_PARTS_SPACE, slotKey } from '../../../cluster
 import { SweepJob } from '../../common/sweep-job.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
+import { removeRetiredParts } from './tablet-parts.ts';
 
 const HEAD = slotKey(SEARCH_PARTS_SPACE, 0);
 const DATA = slotKey(SEARCH_DATA_SPACE, 0);
@@ -76,4 +77,17 @@ test.for([
   await client.line(write);
   expect(keysOfPart(name)).toEqual([]);
   if (found !== undefined) expect(await search()).toEqual(found);
+});
+
+test('a part whose removal was refused is not forgotten', async () => {
+  const name = await storeOldPart(undefined);
+  const transaction = Object.assign(doors.cluster.storeOf(0).transaction(), { lineage: {} });
+  // As a tablet that is overloaded or being handed over: nothing is taken back, so the lineage goes on.
+  vi.spyOn(transaction, 'delete').mockImplementationOnce(() => {
+    throw new Error('the tablet takes no writes now');
+  });
+  expect(() => removeRetiredParts(transaction)).toThrow('no writes');
+  removeRetiredParts(transaction);
+  await client.line('SET other 2');
+  expect(keysOfPart(name)).toEqual([]);
 });

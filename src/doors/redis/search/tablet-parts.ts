@@ -67,7 +67,10 @@ function storedParts(transaction: Transaction): StoredParts {
 const rangesOf = (transaction: Transaction): Parts => storedParts(transaction).ranges;
 
 export function removeRetiredParts(transaction: Transaction, { retired } = storedParts(transaction)): void {
-  while (retired.length > 0) removeRetiredPart(transaction, retired.pop() as RetiredPart);
+  if (retired.length === 0) return;
+  for (const part of retired) removeRetiredPart(transaction, part);
+  // Only now, since a tablet that takes no writes throws at the first one, and its lineage goes on.
+  retired.length = 0;
 }
 
 export function partsOf(transaction: Transaction): IndexPart[] {
