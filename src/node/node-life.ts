@@ -207,8 +207,8 @@ export class NodeLife implements Life, NodeApi {
     const { ports, dataFolder, zone } = this.#options;
     liveness.address = await ownAddress(this.#options.host, this.#log, () => this.#stopped);
     void warnOfOtherFamily(this.#options.host, addressOf(this.#options), this.#log);
-    if (this.#stopped) throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
     await checkOlderFolder(this.#options);
+    if (this.#stopped) throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
     // The lock's file needs room too. A node that still runs here can lose a piece of its reserve without harm.
     await makeRoomToStart(dataFolder);
     this.#lock = await lockFolder(dataFolder);

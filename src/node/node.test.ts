@@ -1,4 +1,6 @@
-import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
+import { once } from 'node:events';
+import { mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/promises';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -6,6 +8,7 @@ import { silentLogger } from '../base/log.ts';
 import { NO_PORTS } from '../base/ports.ts';
 import { Prng } from '../base/prng.ts';
 import { ClusterCatalog } from '../cluster/catalog/catalog.ts';
+import { NOBODY_YET, saveIdentity } from '../cluster/membership/identity.ts';
 import { Readiness } from '../cluster/readiness.ts';
 import { Wal } from '../storage/wal/wal.ts';
 import { Node } from './node.ts';
@@ -56,3 +59,23 @@ test('a node that waits for its store leaves its log as it is, so that a lost en
   await started;
   expect(open.mock.settledResults[1]?.value.wal.durableBatch).toBe(wal.durableBatch);
 }, 60_000);
+
+test('a node that is stopped while it greets the members of an older cluster leaves its folder alone', async () => {
+  const dataFolder = await mkdtemp(join(tmpdir(), 'folkmoot-node-'));
+  await using member = createServer().listen(0, '127.0.0.1');
+  await once(member, 'listening');
+  const seeds = [{ node: 2, host: '127.0.0.1', port: (member.address() as AddressInfo).port }];
+  const identity = { ...NOBODY_YET, clusterId: 'a'.repeat(32), node: 1, seeds, clusterVersion: 5 };
+  await saveIdentity(new RealDisk(), dataFolder, identity);
+  const node = new Node(completeNodeOptions({ dataFolder, ports: NO_PORTS, tablets: 1 }));
+  onTestFinished(() => rm(dataFolder, { recursive: true, force: true }));
+
+  const listening = node.whenListening().catch((error: unknown) => error);
+  const [greeting] = (await once(member, 'connection')) as [Socket];
+  await node.stop();
+  member.on('connection', (socket) => socket.destroy());
+  greeting.destroy();
+  const outcome = await listening;
+  expect(await readdir(dataFolder)).toEqual(['node.json']);
+  expect(outcome).toMatchObject({ code: 'DRAINING' });
+});
