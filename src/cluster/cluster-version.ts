@@ -8,6 +8,7 @@
  *
  * Nothing that runs is older than `FLOOR_VERSION`, so no code asks whether the cluster has reached it:
  *  1. A node whose folder is below it does not start beside an older release, nor under a hold below it (migrations/older-cluster.ts).
+ *     A new node ends when the cluster that admits it is below the floor (membership/joining.ts).
  *     Until its cluster has reached the floor, the handshake refuses every release but this one.
  *  2. A metadata leader that finds a lower version raises it to the floor at once, whoever is dead. From then on the handshake refuses
  *     whoever does not speak the floor, so a dead member can only return with software that understands it.

@@ -17,11 +17,17 @@ const CURES = /finish the upgrade to 0\.6 on all nodes first, or stop all nodes 
 
 let nodes: StartedNodes;
 let members: [NodeAddress, NodeAddress, NodeAddress];
+let newcomer: NodeAddress;
 let release: string;
 
 function start(node: 0 | 1 | 2, script: string | undefined, ...flags: string[]): RunningCommand {
   nodes.script = script;
   return nodes.start(node, members[node], members, ...flags);
+}
+
+function startNewcomer(): RunningCommand {
+  nodes.script = THIS_BUILD;
+  return nodes.start(3, newcomer, members);
 }
 
 async function send({ host, ports }: NodeAddress, ...words: string[]): Promise<unknown> {
@@ -42,7 +48,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.6 that is held at version 5${needsR
   beforeAll(async () => {
     release = await buildRelease();
     nodes = await StartedNodes.make('--postgres=off', '--tablets=2');
-    members = (await freeAddresses(3)).slice(0, 3) as typeof members;
+    [newcomer, ...members] = (await freeAddresses(4)).slice(0, 4) as [NodeAddress, ...typeof members];
     await Promise.all(([0, 1, 2] as const).map((node) => start(node, release, HOLD).ready(DEADLINE_MS)));
     expect(await send(members[0], 'SET', 'key', 'value')).toBe('OK');
     await nodes.stop(0);
@@ -58,6 +64,13 @@ describe.skipIf(!hasRelease)(`a cluster of 0.6 that is held at version 5${needsR
     },
   );
 
+  test('tells a new node of this build why it cannot join', async () => {
+    const { code, stderr } = await startNewcomer().ended;
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/the cluster has version 5, and runs Folkmoot 0\.6/);
+    expect(stderr).toMatch(/Start this node with 0\.6 .*, or stop all nodes and start them with 0\.7/);
+  });
+
   test('does not come up with this build under its hold', async () => {
     await nodes.kill(1, 2);
     await expectRefusal(/--hold-cluster-version=5 asks for a way back/, HOLD);
@@ -70,8 +83,15 @@ describe.skipIf(!hasRelease)(`a cluster of 0.6 that is held at version 5${needsR
     expect(await adminOf(members[0]).status()).toMatchObject({ clusterVersion: FLOOR_VERSION });
   });
 
-  test('takes that member back, and ignores the hold from version 6 on', async () => {
-    await start(2, THIS_BUILD).ready(DEADLINE_MS);
+  test('takes that member back with 0.6 and its hold', async () => {
+    await start(2, release, HOLD).ready(DEADLINE_MS);
+    expect(await send(members[2], 'GET', 'key')).toBe('value');
+    expect(await adminOf(members[2]).status()).toMatchObject({ clusterVersion: FLOOR_VERSION });
+    await nodes.stop(2);
+  });
+
+  test('rises once all run this build, and ignores the hold from version 6 on', async () => {
+    await Promise.all([start(2, THIS_BUILD), startNewcomer()].map((node) => node.ready(DEADLINE_MS)));
     await expect.poll(() => adminOf(members[0]).status(), POLL).toMatchObject({ clusterVersion: NEWEST_VERSION });
     await nodes.stop(0);
     await start(0, THIS_BUILD, HOLD).ready(DEADLINE_MS);

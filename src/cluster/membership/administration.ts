@@ -12,7 +12,7 @@ import { membersOf } from '../../tablet/conf-state-codec.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { cannotRunBeside, FIRST_VERSION } from '../cluster-version.ts';
+import { cannotRunBeside, FIRST_VERSION, FLOOR_VERSION } from '../cluster-version.ts';
 import { meantBy } from '../machines.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
 import {
@@ -375,7 +375,8 @@ export class Administration {
     const { metadata, identity, seeds, logger } = this.#options;
     const node = await metadata.write((transaction, state) => {
       const { cluster } = state;
-      if (cluster === null) throw new NotMetadataLeader();
+      // The joining node takes a version below the floor for an older release (joining.ts), so it waits for the rise.
+      if (cluster === null || (cluster.version ?? FIRST_VERSION) < FLOOR_VERSION) throw new NotMetadataLeader();
       const record = admit(state, cluster, request);
       if (state.nodes.has(record.id)) return record.id;
       putNode(transaction, record);

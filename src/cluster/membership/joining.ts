@@ -4,11 +4,12 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
+import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { InitialAccess } from '../access/access-records.ts';
 import { keepsPeopleOut } from '../access/first-users.ts';
-import { NEWEST_VERSION } from '../cluster-version.ts';
+import { FIRST_VERSION, FLOOR_VERSION, NEWEST_VERSION, releaseOf } from '../cluster-version.ts';
 import { FIRST_NODE } from '../metadata/metadata.ts';
 import type { NodeId } from '../view.ts';
 import type { ClusterReply, ClusterRequest, Seed } from './cluster-messages.ts';
@@ -136,18 +137,29 @@ export class Joining {
         this.#reportRefusal(seed, answer.error);
         continue;
       }
-      const { clusterId, node, seeds, clusterVersion } = answer;
+      const { clusterId, node, seeds, clusterVersion = FIRST_VERSION } = answer;
+      if (clusterVersion < FLOOR_VERSION) throw joinedBelowFloor(clusterVersion, node);
       const isStrict = secrets.joined(answer.isStrict);
       await becomeMember({
         clusterId,
         node,
         seeds,
-        ...(clusterVersion && { clusterVersion }),
+        clusterVersion,
         ...(isStrict ? { isStrict } : {}),
       });
       return;
     }
   }
+}
+
+/** Only release 0.6 admits a node below the floor, and only its answer names the version. The folder's token gets the same id again. */
+function joinedBelowFloor(clusterVersion: number, node: NodeId): FolkmootError {
+  const [floor, own] = [releaseOf(FLOOR_VERSION), releaseOf(NEWEST_VERSION)];
+  return new FolkmootError(
+    'WRONG_VERSION',
+    `the cluster has version ${clusterVersion}, and runs Folkmoot ${floor}; it has recorded this node as node ${node}`,
+    `Start this node with ${floor} and finish that upgrade first, or stop all nodes and start them with ${own}, without a hold below ${FLOOR_VERSION}.`,
+  );
 }
 
 function randomHex(prng: Prng, digits: number): string {
