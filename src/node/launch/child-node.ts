@@ -13,6 +13,7 @@ import { environmentName, type OptionName } from '../../base/options.ts';
 import { COMMAND } from '../../base/package.ts';
 import { portsIn } from '../../base/ports.ts';
 import type { NodeAddress } from './addresses.ts';
+import { shareLocalSecret } from './local-secret.ts';
 import { type ChildReport, isChildReport, type ParentOrder } from './supervision.ts';
 
 export interface ChildNodeOptions extends NodeAddress {
@@ -98,6 +99,7 @@ export class ChildNode {
   spawn(within: readonly string[] = []): void {
     assert(!this.running, 'a node runs once at a time');
     const { host, ports, name, dataFolder, flags, log, launcher = [] } = this.options;
+    shareLocalSecret(dataFolder);
     const [program = process.execPath, ...before] = [...launcher, ...within, process.execPath];
     const child = spawn(
       program,
