@@ -76,7 +76,22 @@ export function s3Client(url: string, region: string, keys: S3Keys, skew_ms: num
     },
     { step: 'build' },
   );
+  client.middlewareStack.add(
+    (next, { commandName }) =>
+      async (args) => {
+        const result = await next(args);
+        const { headers } = result.response as { headers: Record<string, string | undefined> };
+        if (commandName !== 'PutObjectCommand' || !isWebPage(headers)) return result;
+        throw Object.assign(new Error('a web page'), { $response: result.response });
+      },
+    { step: 'build' },
+  );
   return client;
+}
+
+/** As from a proxy whose server is away, which the client would take for a confirmation. A missing ETag alone may have been stripped. */
+function isWebPage(headers: Record<string, string | undefined>): boolean {
+  return headers['etag'] === undefined && /^text\/html\b/i.test(headers['content-type'] ?? '');
 }
 
 /** For the exchange of a web identity, which is not signed. */

@@ -209,6 +209,23 @@ test.each([
   await expect(target().list('seals')).rejects.toBeInstanceOf(ErrorAnswer);
 });
 
+test("a proxy's page with status 200 does not confirm a write", async () => {
+  const { requests, target } = await serve((_, response) => {
+    const etag = requests.length > 1 ? { etag: '"9dd4"' } : {};
+    response.writeHead(200, { 'content-type': 'text/html; charset=utf-8', ...etag }).end('<html>Back soon</html>');
+  });
+  await expect(target().write('file', BYTES)).rejects.toBeInstanceOf(ErrorAnswer);
+  await target().write('file', BYTES);
+});
+
+test('a write that is answered with status 200 and an error is repeated', async () => {
+  const { requests, target } = await serve(
+    (_, response) => requests.length === 1 && response.writeHead(200).end(error('InternalError')),
+  );
+  await target().write('file', BYTES);
+  expect(requests).toHaveLength(2);
+});
+
 test('a download that stalls is repeated', async () => {
   const { requests, target } = await serve((_, response) => {
     if (requests.length === 1) response.writeHead(200, { 'content-length': 2 }).write('o');
