@@ -26,7 +26,11 @@ const manifestBytesOf = (rig: StoreRig): number =>
 
 async function large(hasEdits = true): Promise<StoreRig> {
   const rig = new StoreRig(SIZES, new MemoryDisk());
-  await rig.open({ indexBytesMax: Infinity, checkedBytesMax: 0, ...(!hasEdits && { manifestBytes: Infinity }) });
+  await rig.open({
+    indexBytesMax: Infinity,
+    checkedBytesMax: 0,
+    ...(!hasEdits && { sizes: { ...SIZES, manifestBytes: Infinity } }),
+  });
   await rig.write({ entries: puts(numbers(KEYS)) });
   await rig.merged();
   expect(rig.store.stripes.length).toBeGreaterThan(300);
