@@ -257,7 +257,7 @@ test('a late refusal tells what has changed, and what that has lost', async () =
   world.at('switch 1', () => world.group(2).addSlot('late'));
   const outcome = await outcomeOf(world.node(1).drain());
   expect(outcome).not.toContain('Nothing was changed');
-  expect(outcome).toMatch(/slot late.*leads again.*group 1 has moved to n2.*slot uncopied.*--force --group=2/);
+  expect(outcome).toMatch(/slot late.*leads again.*group 1 has moved to n2.*slot uncopied.*drain n1 --force/);
   expect(world.state).toEqual({ primaries: [2, 1], drained: [] });
 });
 

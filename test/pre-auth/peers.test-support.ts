@@ -39,7 +39,7 @@ function frame(value: unknown): Buffer {
 }
 
 const ports = { redis: 1, redisSingle: 2, cql: 3, postgres: 4, postgresRead: 5, admin: 6, peer: 7 };
-const join = { type: 'join', token: 't', redisId: 'r', name: 'n', host: '203.0.113.9', zone: '', ports };
+const join = { type: 'join', version: 7, token: 't', redisId: 'r', name: 'n', host: '203.0.113.9', zone: '', ports };
 
 /** The handshake of peers, and what guests ask. */
 export async function peerSurface(): Promise<Surface> {

@@ -90,18 +90,11 @@ test('a promotion marks the target anew, since the mark of a withdrawn one may h
   expect(marks).toBe(2);
 });
 
-test('all or nothing is refused while a follower of 0.5 could ignore it', async () => {
-  const west = clusterAt('west', FOLLOWING);
-  west.state.clusterVersion = 5;
-  await expect(promote(west.link, ALL_OR_NOTHING, PACING)).rejects.toThrow('needs cluster version 6');
-  expect(west.state.record).toEqual(FOLLOWING);
-});
-
-test('a standby that is held at version 5 takes no restore point of version 6', async () => {
+test('a standby that is held at version 6 takes no restore point of version 7', async () => {
   const { state } = clusterAt('west', FOLLOWING);
-  const feed = { next: async () => ({ isCopy: false, seals: [{ clusterId: 'east', clusterVersion: 6 }] }) };
-  const step = findStep(feed as never, { ...state, clusterVersion: 5 } as never, 'west', 0, false);
-  await expect(step).rejects.toThrow('the backup is of cluster version 6, and this standby has version 5');
+  const feed = { next: async () => ({ isCopy: false, seals: [{ clusterId: 'east', clusterVersion: 7 }] }) };
+  const step = findStep(feed as never, state as never, 'west', 0, false);
+  await expect(step).rejects.toThrow('the backup is of cluster version 7, and this standby has version 6');
 });
 
 test.each([

@@ -25,7 +25,9 @@ test('a node that stops between two slices of a base reads no further, and the b
   const requests = new Requests(node as unknown as BackupNode);
   serveTabletReads(requests, {} as LogKeeper, () => false);
 
-  const ended = requests.ask('base', { tablet: TABLET, from: '', index: 0 }).catch((error: unknown) => error);
+  const ended = requests
+    .ask('base', { tablet: TABLET, from: '', index: 0, takesSlices: true })
+    .catch((error: unknown) => error);
   node.isStopped = true;
   await rig.pass(100);
 

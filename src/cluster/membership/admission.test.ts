@@ -15,8 +15,8 @@ const NODES: NodeRecord[] = [
   { ...requestOf('b', 3), id: 3, leaving: true },
 ];
 
-function admitted(request: JoinRequest, version = 6): NodeRecord {
-  const cluster = { version, nextNode: 4, initialMembers: [] } as unknown as ClusterRecord;
+function admitted(request: JoinRequest): NodeRecord {
+  const cluster = { version: 6, nextNode: 4, initialMembers: [] } as unknown as ClusterRecord;
   return admit({ ...EMPTY_METADATA, nodes: new Map(NODES.map((node) => [node.id, node])) }, cluster, request);
 }
 
@@ -27,18 +27,16 @@ test('a further process joins its machine, and finds itself when it asks again',
 });
 
 test.each([
-  [1, 3, 5, 'while the cluster version is 5'],
-  [7, 2, 6, 'node 7 is no member'],
-  [2, 3, 6, 'not the first process'],
-  [3, 2, 6, 'b is being removed'],
-  [1, 2, 6, 'remove it first with "folkmoot remove a/2"'],
-])('on machine %i, process %i is refused at version %i: %s', (machine, number, version, text) => {
-  expect(() => admitted(requestOf('new', 9, { sibling: { machine, number } }), version)).toThrow(text);
+  [7, 2, 'node 7 is no member'],
+  [2, 3, 'not the first process'],
+  [3, 2, 'b is being removed'],
+  [1, 2, 'remove it first with "folkmoot remove a/2"'],
+])('on machine %i, process %i is refused: %s', (machine, number, text) => {
+  expect(() => admitted(requestOf('new', 9, { sibling: { machine, number } }))).toThrow(text);
 });
 
-test('below version 6, and of a machine with one process, the record says nothing of processes', () => {
-  const records = [admitted(requestOf('c', 9, { processes: 2 }), 5), admitted(requestOf('c', 9))];
-  expect(JSON.stringify(records)).not.toMatch(/processes|sibling/);
+test('of a machine with one process, the record says nothing of processes', () => {
+  expect(JSON.stringify(admitted(requestOf('c', 9)))).not.toMatch(/processes|sibling/);
 });
 
 test.each([

@@ -12,7 +12,10 @@ function follower() {
   };
   const handlers = new Map();
   const node = { clock: { monotonic_ms: () => 0 }, host: { get: () => tablet, files } };
-  new BaseLoading({ node, serve: handlers.set.bind(handlers) } as never);
+  new BaseLoading({
+    node,
+    serve: (name: string, _shape: unknown, handler: never) => handlers.set(name, handler),
+  } as never);
   const span = { id: 2, slotFirst: 0, slotLast: 16_383 };
   const takes = async (step: number, round: number): Promise<boolean> => {
     const request = { span, step, round, replica: 7, term: 1, index: 10, lengths: [1] };

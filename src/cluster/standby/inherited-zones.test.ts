@@ -5,7 +5,7 @@ import { Model } from '../placement/model.test-support.ts';
 import { withInheritedZones } from './inherited-zones.ts';
 
 /** Each step is the order of the source, a letter for each zone, or after `!` one that the cluster's own operator sets. */
-test.each<[string, string[], string, number?]>([
+test.each<[string, string[], string]>([
   ['takes an order of zones that it has', ['ba'], 'ba'],
   ['leaves out the zones that it lacks', ['xbya'], 'ba'],
   ['takes nothing from other zones', ['xy'], ''],
@@ -17,10 +17,8 @@ test.each<[string, string[], string, number?]>([
   ['keeps its own choice of none', ['!', 'ab'], ''],
   ['keeps what has replaced the order', ['ab', '!cb', 'xy', 'ab'], 'cb'],
   ['goes on preferring none when it was told to', ['ab', '!', 'ab'], ''],
-  ['takes nothing below cluster version 6', ['ab'], '', 5],
-])('a cluster in the zones a, b and c %s', (_what, steps, expected, version = 6) => {
+])('a cluster in the zones a, b and c %s', (_what, steps, expected) => {
   const model = new Model('abc', 3, 1);
-  model.state = { ...model.state, cluster: { ...(model.state.cluster as ClusterRecord), version } };
   for (const step of steps) {
     const { cluster, nodes } = model.state;
     if (step.startsWith('!'))

@@ -4,7 +4,7 @@ import { StandbyService } from './standby-service.ts';
 
 test('a standby discards nothing while a node could miss that, and says why', async () => {
   const handlers = new Map<string, (args: unknown) => Promise<unknown>>();
-  const requests = { serve: handlers.set.bind(handlers) };
+  const requests = { serve: (name: string, _shape: unknown, handler: never) => handlers.set(name, handler) };
   const catalog = {
     watch: () => undefined,
     checkEnforceable: () => Promise.reject(new CatalogUnavailable('node-2 cannot be reached')),
