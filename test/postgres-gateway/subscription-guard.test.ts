@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
-import { startGateway, TestNodes } from '../../src/doors/postgres/gateway.test-support.ts';
+import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
 import {
   hasPostgres,
   needsPostgres,
@@ -30,7 +30,6 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
   let primary: RealServer;
   let servers: TestServers;
   let door: PostgresDoor;
-  let version = 3;
 
   async function open(config: pg.ClientConfig = {}): Promise<pg.Client> {
     const client = new pg.Client({
@@ -68,10 +67,7 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
       primary.sql(
         `CREATE FUNCTION ${signature} RETURNS int RETURN 1; ALTER EXTENSION plpgsql ADD FUNCTION ${signature}`,
       );
-    const router = new TestNodes([1]).router(1);
-    const view = router.view();
-    router.view = () => ({ ...view, upgrade: { from: version, waitsFor: [] } });
-    door = await startGateway(servers, { authentication: false, router });
+    door = await startGateway(servers, { authentication: false });
     await vi.waitUntil(() => primary.sql('SELECT evtname FROM pg_event_trigger') === GUARD, 60_000);
   }, 120_000);
 
@@ -109,10 +105,8 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
     },
   );
 
-  test('drops the functions of release 0.3 once no gateway of it is left', async () => {
+  test('drops the functions that release 0.3 has left', async () => {
     const count = () => primary.sql(`SELECT count(*) FROM pg_proc WHERE proname ^@ '${GUARD}'`);
-    expect(count()).toBe('3');
-    version = 4;
     await expect.poll(count, WAIT).toBe('1');
   });
 
