@@ -1,4 +1,4 @@
-/** Backups that earlier builds wrote (scripts/make-backup-sample.js) restore with this one. Each has a base and a later seal. */
+/** Backups that earlier builds wrote restore with this one. Each has a base and a later seal. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';

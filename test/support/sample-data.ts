@@ -1,4 +1,4 @@
-/** What scripts/make-backup-sample.js has written, as a node must show it that has restored the backup or opened the folder. */
+/** What test/backup-samples/ and test/data-samples/ hold, as a node must show it that has restored the backup or opened the folder. */
 import type { Redis } from 'ioredis';
 import { expect } from 'vitest';
 import type { BackupNode } from './backup-node.ts';

@@ -1,4 +1,4 @@
-/** Data folders that releases wrote (scripts/make-backup-sample.js) open with this build. The node of each was killed. */
+/** Data folders that releases wrote open with this build. The node of each was killed. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
