@@ -14,6 +14,7 @@ import { slotOfString } from '../doors/redis/protocol/slot.ts';
 import { freeAddresses, type NodeAddress } from '../node/launch/addresses.ts';
 import { ChildNode } from '../node/launch/child-node.ts';
 import { killAll, localNodes } from '../node/launch/local-nodes.ts';
+import { defaultAccount } from '../pg/server/system-user.ts';
 import { type ClusterNode, TestNode } from './cluster-node.ts';
 import { unknownOptionWarnings } from './unknown-options.ts';
 
@@ -172,10 +173,11 @@ const POLL_MS_MAX = 100;
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
   for (const warning of unknownOptionWarnings(options, OPTION_NAMES)) process.emitWarning(warning);
   const folder = options.dataFolder ?? (await mkdtemp(join(tmpdir(), 'folkmoot-test-')));
+  const own = options.addresses === undefined ? options : await withPostgresAccount(options, folder);
   for (let attempt = 1; ; attempt++) {
     const addresses = options.addresses ?? (await freeAddresses(options.nodes ?? 3, SPARE_NODES, options.sentinel));
     const certificates = options.tls === true ? await certificatesFor(folder, addresses) : null;
-    const cluster = new TestCluster(options, folder, addresses, certificates);
+    const cluster = new TestCluster(own, folder, addresses, certificates);
     try {
       await cluster.startAll();
       return cluster;
@@ -185,6 +187,12 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Clust
       if (!(error instanceof FolkmootError) || error.code !== 'PORT_TAKEN' || attempt === 5) throw error;
     }
   }
+}
+
+/** Beyond loopback, a node that runs as root takes the shared account only if it is told to. A test's data may have it. */
+async function withPostgresAccount(options: ClusterOptions, folder: string): Promise<ClusterOptions> {
+  const account = await defaultAccount(join(folder, 'node-1', 'postgres', 'data'));
+  return { ...options, options: { 'postgres-user': account, ...options.options } };
 }
 
 async function certificatesFor(folder: string, addresses: readonly NodeAddress[]): Promise<string> {

@@ -61,7 +61,13 @@ function peek<Answer>(machine: number, path: string): Promise<Answer | null> {
 async function start(machine: number, changes: object = {}): Promise<RunningCommand> {
   const etc = shell.localized('/etc/folkmoot', machine);
   await cp(join(folder, 'certs', `10.0.0.${machine}`), join(etc, 'tls'), { recursive: true });
-  const own = { name: `db-${machine}`, listen: `10.0.0.${machine}`, zone: SITES[machine], 'backup-to': '/mnt/backups' };
+  const own = {
+    name: `db-${machine}`,
+    listen: `10.0.0.${machine}`,
+    zone: SITES[machine],
+    'postgres-user': 'nobody',
+    'backup-to': '/mnt/backups',
+  };
   const config = {
     ...JSON.parse(listing('production', 'Start the nodes')),
     ...SOONER,

@@ -125,6 +125,8 @@ export async function torture(options: TortureOptions): Promise<TortureResult> {
         'request-timeout-ms': SERVER_TIMEOUT_MS,
         postgres: noPostgres === undefined ? 'on' : 'off',
         ...(processes > 1 && { processes }),
+        // To a node in a network namespace, the clients are another machine.
+        ...(network !== undefined && { auth: 'off' }),
         ...swarm(options.seed),
       },
       ...(logFolder === undefined ? {} : { logFolder }),
