@@ -54,6 +54,9 @@ const NINE_NODES = 'test/cluster/growth.test.ts';
 /** Where scripts/tests/run-files.js reads them. */
 const RESULTS = process.env['TEST_RESULTS'];
 
+// For the tests' own processes and for the nodes that they start (src/base/link/link.ts).
+process.env['TEST_FOLKMOOT_SPOIL_LENT_BYTES'] = '1';
+
 const plugins = [boundImports()];
 
 export default defineConfig({

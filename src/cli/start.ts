@@ -98,6 +98,8 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   const machine = place && { place, dataFolder, link: new SupervisorLink() };
   settleMemoryBudget(options['memory-bytes'], Math.max(wanted, number));
   // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
+  const { preferSockets } = await import('../base/link/links.ts');
+  preferSockets(options.sockets === 'portable' ? 'portable' : 'batched');
   const { NodeLife } = await import('../node/node-life.ts');
   const { checkStandbyOptions, ScheduledFollower } = await import('./standby/scheduled-follower.ts');
   const { TargetTrials } = await import('./standby/target-trials.ts');

@@ -66,6 +66,13 @@ describe('what people see of a cluster', () => {
     expect(statusLines({ ...STATUS, memory })).toContain('memory of this node: 256 MB of 512 MB; 3 clients waiting');
   });
 
+  test('tells which sockets the node uses, and why not the batched ones', () => {
+    expect(statusLines({ ...STATUS, sockets: { backend: 'batched' } })).toContain('sockets of this node: batched');
+    expect(statusLines({ ...STATUS, sockets: { backend: 'portable', obstacle: 'io_setup EAGAIN' } })).toContain(
+      'sockets of this node: portable; batched ones cannot be used: io_setup EAGAIN',
+    );
+  });
+
   test('status names the SQL primary and its standbys', () => {
     const servers = [
       { node: 1, name: 'node-1', role: 'primary', alive: true },

@@ -102,7 +102,7 @@ function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): stri
       `Redis database 0 is ${status.redisKeys === 'spread' ? 'spread over all tablets' : 'together on one tablet'}`,
     );
   if (status.preferredZone !== undefined) summary.push(zoneLine(status));
-  return [...summary, ...memoryLines(status), ...recoveryLines(status)];
+  return [...summary, ...memoryLines(status), ...socketLines(status), ...recoveryLines(status)];
 }
 
 /** What an operator has to act on, or to wait for. */
@@ -130,6 +130,12 @@ function postgresLines(status: ClusterStatus): string[] {
       ...others.map(({ name, role, alive, note }) => `${name} ${alive ? stateOf(role, note) : 'DEAD'}`),
     ].join('; ');
   });
+}
+
+function socketLines({ sockets }: ClusterStatus): string[] {
+  if (sockets === undefined) return [];
+  const why = sockets.obstacle === undefined ? '' : `; batched ones cannot be used: ${sockets.obstacle}`;
+  return [`sockets of this node: ${sockets.backend}${why}`];
 }
 
 function memoryLines({ memory, nodes, self }: ClusterStatus): string[] {

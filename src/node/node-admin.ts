@@ -5,6 +5,7 @@ import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-s
 import type { Checkup, LoginCheckup, PostgresCheckup } from '../admin/doctor/checkup.ts';
 import { mergeMetrics } from '../admin/merge-metrics.ts';
 import { FolkmootError } from '../base/errors.ts';
+import { socketBackend, socketObstacle } from '../base/link/links.ts';
 import { LinkDelays } from '../base/link-delays.ts';
 import type { Obstacle } from '../base/obstacles.ts';
 import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
@@ -104,7 +105,8 @@ export class NodeAdmin implements AdminSource {
     const status = clusterStatus(cluster, (clock.monotonic_ms() - startedAt_ms) / 1_000);
     const waitingClients = clientMemory.window.waitingCount;
     const memory = { used_bytes: usedMemory_bytes(), budget_bytes: memoryBudget_bytes(), waitingClients };
-    return { ...status, memory, ...postgresStatus(groups) };
+    const sockets = { backend: socketBackend(), obstacle: socketObstacle() };
+    return { ...status, memory, sockets, ...postgresStatus(groups) };
   }
 
   async checkup(): Promise<Checkup> {

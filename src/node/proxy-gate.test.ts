@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { connect as connectSecurely } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { isWithinMachine } from '../base/client-origin.ts';
-import { readDirectly } from '../base/direct-socket.ts';
+import { linkOf } from '../base/link/links.ts';
 import { silentLogger } from '../base/log.ts';
 import { parseNetwork } from '../base/networks.ts';
 import { proxyGate } from './proxy-gate.ts';
@@ -39,7 +39,7 @@ test.each(cases)(
     const factory = doorServerFactory(each.kind === 'no certificates' ? null : files, false, null, gate);
     const server = factory({ allowHalfOpen: true }, (socket) => {
       const chunks: Buffer[] = [];
-      readDirectly(socket);
+      linkOf(socket);
       socket.on('data', (chunk: Buffer) => chunks.push(chunk));
       socket.on('end', () =>
         socket.end(`${Buffer.concat(chunks).equals(payload)} ${socket.remoteAddress} ${isWithinMachine(socket)}`),

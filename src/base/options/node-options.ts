@@ -67,6 +67,17 @@ export const NODE_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  sockets: {
+    group: 'Node',
+    type: 'choice',
+    default: 'batched',
+    choices: ['batched', 'portable'],
+    placeholder: 'WAY',
+    description:
+      'How the node reads and writes its connections. `batched` serves many of them in one system call, and needs Linux on x64. Elsewhere the node uses `portable`, which leaves them to Node.js.',
+    commands: LOCAL,
+    reloadable: false,
+  },
   postgres: {
     group: 'Node',
     type: 'choice',

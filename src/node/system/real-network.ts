@@ -1,7 +1,8 @@
 /** TCP by node:net, with TCP_NODELAY: whoever writes batches by itself. */
 
-import { createServer, connect as netConnect, type Server, type Socket } from 'node:net';
-import { readDirectly, writeTo } from '../../base/direct-socket.ts';
+import { createServer, connect as netConnect, type Server, type Socket, type TcpNetConnectOpts } from 'node:net';
+import type { Link } from '../../base/link/link.ts';
+import { linkOf } from '../../base/link/links.ts';
 import {
   AddressError,
   type Connection,
@@ -18,31 +19,25 @@ const SLICE_BYTES = 1024 * 1024;
 
 export class RealNetwork implements Network {
   listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener> {
-    const server = createServer({ noDelay: true, keepAlive: true }, (socket) =>
-      onConnection(new SocketConnection(socket, remoteOf(socket))),
-    );
-    return listenOn(server, host, port);
+    return listenOn(host, port, (socket) => onConnection(new SocketConnection(socket, remoteOf(socket))));
   }
 
   connect(host: string, port: number): Connection {
-    const socket = netConnect({
-      host,
-      port,
-      noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: 30_000,
-      lookup: sharedLookup,
-    });
-    return new SocketConnection(socket, formatAddress(host, port));
+    return new SocketConnection(netConnect(dialOptions(host, port)), formatAddress(host, port));
   }
+}
+
+export function dialOptions(host: string, port: number): TcpNetConnectOpts {
+  return { host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000, lookup: sharedLookup };
 }
 
 export function remoteOf({ remoteAddress, remotePort }: Socket): string {
   return formatAddress(remoteAddress ?? '?', remotePort ?? 0);
 }
 
-/** For a server of `node:net` or `node:tls`. Rejects with `AddressError`. */
-export function listenOn(server: Server, host: string, port: number): Promise<Listener> {
+/** Rejects with `AddressError`. */
+export function listenOn(host: string, port: number, onSocket: (socket: Socket) => void): Promise<Listener> {
+  const server = createServer({ noDelay: true, keepAlive: true }, onSocket);
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) =>
       reject(new AddressError(error.code ?? 'unknown', host, port, 'TCP', error)),
@@ -75,7 +70,6 @@ class ServerListener implements Listener {
   }
 }
 
-/** `connected`: the event with which the socket says that bytes may flow. */
 export class SocketConnection implements Connection {
   onConnect: () => void = nothing;
   onData: (chunk: Buffer) => void = nothing;
@@ -83,6 +77,7 @@ export class SocketConnection implements Connection {
   onClose: (error: Error | null) => void = nothing;
   readonly remote: string;
   readonly #socket: Socket;
+  readonly #link: Link;
   #error: Error | null = null;
   #wantsDrain = false;
   /** Slices of large writes, and what was written after them. */
@@ -91,18 +86,20 @@ export class SocketConnection implements Connection {
   #isSliceDue = false;
   #isEnding = false;
 
-  constructor(socket: Socket, remote: string, connected: 'connect' | 'secureConnect' = 'connect') {
+  constructor(socket: Socket, remote: string) {
     this.#socket = socket;
     this.remote = remote;
-    // A socket that dials may try several addresses, each with a handle of its own.
-    if (socket.connecting) socket.once('connect', () => readDirectly(socket));
-    else readDirectly(socket);
-    socket.on(connected, () => this.onConnect());
+    this.#link = linkOf(socket);
+    socket.on('connect', () => this.connected());
     socket.on('data', (chunk: Buffer) => this.onData(chunk));
     socket.on('error', (error) => {
       this.#error = error;
     });
     socket.on('close', () => this.onClose(this.#error));
+  }
+
+  protected connected(): void {
+    this.onConnect();
   }
 
   get remoteIp(): string | undefined {
@@ -121,8 +118,11 @@ export class SocketConnection implements Connection {
     const socket = this.#socket;
     if (socket.destroyed || socket.writableEnded || this.#isEnding) return true;
     if (bytes.length > SLICE_BYTES || this.#slices.length > 0) this.#writeInSlices(bytes);
-    // The kernel usually takes everything inside this call, and then `writableLength` is 0 already.
-    else writeTo(socket, bytes, this.#written);
+    else {
+      // The kernel usually takes everything inside these calls, and then `writableLength` is 0 already.
+      this.#link.write(bytes, this.#written);
+      this.#link.flush();
+    }
     if (this.bytesQueued === 0) return true;
     this.#wantsDrain = true;
     return false;

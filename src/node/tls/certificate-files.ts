@@ -3,12 +3,12 @@
  * the start, and again whenever one of the files has changed; what cannot be used then is reported, and what was in use stays.
  */
 
-import { constants, createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
+import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { TlsContext } from '../../base/link/tls-context.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Seal } from '../../cluster/liveness/liveness.ts';
 import { chainOf, endOf, isOfNode, NODE_UNIT, pemBlocks, wholePemBlocks } from './certificate-chain.ts';
@@ -44,8 +44,8 @@ export class CertificateFiles {
   readonly #defaultPeersKey: () => string;
   #current: NodeCertificates;
   #stamp: string;
-  #server: SecureContext;
-  #forming: SecureContext | undefined;
+  #server: TlsContext;
+  #forming: TlsContext | undefined;
   #timer: Timer | null = null;
   #warnedOf_days = Number.POSITIVE_INFINITY;
   /** Replaced keys of datagrams, hexadecimal, with the monotonic time until which they count. */
@@ -67,13 +67,13 @@ export class CertificateFiles {
   }
 
   /** For connections of clients: they see this node's certificate. */
-  get doorContext(): SecureContext {
+  get doorContext(): TlsContext {
     return this.#server;
   }
 
   /** For the admin port of a node that waits for its cluster: it verifies clients by the nodes' own authority. */
-  get formingContext(): SecureContext {
-    this.#forming ??= doorContext(this.#current, [this.#current.ca.toString()]);
+  get formingContext(): TlsContext {
+    this.#forming ??= nodesContext(this.#current);
     return this.#forming;
   }
 
@@ -149,14 +149,17 @@ export class CertificateFiles {
   }
 }
 
-function doorContext(
-  { certificate, key, clientAuthority }: NodeCertificates,
-  ca = clientAuthority?.trusted.map(String),
-): SecureContext {
-  const own = { cert: certificate, key, minVersion: 'TLSv1.2' } as const;
-  if (ca === undefined) return createSecureContext(own);
-  // A resumed session has lost the intermediates of its client, which may be revoked later.
-  return createSecureContext({ ...own, ca, secureOptions: constants.SSL_OP_NO_TICKET, sessionIdContext: 'folkmoot' });
+function doorContext({ certificate, key, clientAuthority }: NodeCertificates): TlsContext {
+  return new TlsContext({
+    certificate,
+    key,
+    trusted: clientAuthority ? Buffer.from(clientAuthority.trusted.join('')) : undefined,
+  });
+}
+
+/** The other side is verified by the nodes' own authority. */
+export function nodesContext({ certificate, key, ca }: NodeCertificates): TlsContext {
+  return new TlsContext({ certificate, key, trusted: ca });
 }
 
 function stampOf(folder: string): string {

@@ -3,8 +3,9 @@
  * the chain in the handshake. Revocations are checked here, since they also end open connections.
  */
 import { hash, X509Certificate } from 'node:crypto';
-import type { PeerCertificate, TLSSocket } from 'node:tls';
+import type { PeerCertificate } from 'node:tls';
 import type { CertificateFlaw, ClientCertificate } from '../../base/client-origin.ts';
+import type { Shown } from '../../base/link/tls-context.ts';
 import { isOfNode, withSigners } from './certificate-chain.ts';
 import type { RevocationList } from './revocation-list.ts';
 
@@ -22,16 +23,15 @@ const VERDICTS_MAX = 10_000;
 
 /** Undefined if the client has shown none. `authority` gives the one in use at the moment. */
 export function certificateOf(
-  socket: TLSSocket,
+  { chain, failure }: Shown,
   authority: () => ClientAuthority | null,
 ): ClientCertificate | undefined {
-  const own = socket.getPeerCertificate();
-  if (own?.raw === undefined) return undefined;
+  if (chain[0] === undefined) return undefined;
+  const own = new X509Certificate(chain[0]).toLegacyObject();
   const names = namesOf(own);
   // A node's certificate is no user's, also where one authority issues both.
-  const atHandshake = isOfNode(own) ? 'foreign' : handshakeFlaw(socket);
-  if (atHandshake !== null) return { names, flaw: () => atHandshake };
-  const chain = sentOver(socket);
+  if (isOfNode(own)) return { names, flaw: () => 'foreign' };
+  if (failure !== null) return { names, flaw: () => (failure.isOutOfDate ? 'expired' : 'foreign') };
   let judgedBy: ClientAuthority | null | undefined;
   let flaw: CertificateFlaw | null = null;
   return {
@@ -43,14 +43,6 @@ export function certificateOf(
       return flaw;
     },
   };
-}
-
-export function handshakeFlaw(socket: TLSSocket): CertificateFlaw | null {
-  // Only a `tls.Server` sets `authorized`, from this same method. Without it, no certificate counts.
-  const { ssl } = socket as { ssl?: { verifyError?: () => { code?: string } | null | undefined } };
-  const error = ssl?.verifyError === undefined ? {} : ssl.verifyError();
-  if (error === null || error === undefined) return null;
-  return error.code === 'CERT_HAS_EXPIRED' || error.code === 'CERT_NOT_YET_VALID' ? 'expired' : 'foreign';
 }
 
 /** Of a chain that has passed its handshake. */
@@ -72,17 +64,6 @@ function flawOf(chain: readonly Buffer[], { trusted, revoked }: ClientAuthority)
   const signed = withSigners(own, shown, trusted);
   if (signed === null) return 'foreign';
   return signed.some(({ raw }) => revoked.has(raw)) ? 'revoked' : null;
-}
-
-/**
- * All that the client has sent, as DER, its own first. Node.js hands them out once. `getPeerCertificate(true)` would give one chain only,
- * linked by names: it may lack the intermediate that OpenSSL has used, and it ends early where they are out of order.
- */
-function sentOver(socket: TLSSocket): Buffer[] {
-  const sent: Buffer[] = [];
-  for (let each = socket.getPeerX509Certificate(); each !== undefined; each = each.issuerCertificate)
-    sent.push(each.raw);
-  return sent;
 }
 
 function namesOf({ subject, subjectaltname = '' }: PeerCertificate): string[] {

@@ -3,13 +3,15 @@
  * (16) from everything that the doors' protocols begin with. Without certificates this is a plain server and costs nothing.
  */
 
+import { X509Certificate } from 'node:crypto';
 import { createServer, type Server, type ServerOpts, type Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
 import { isProxied, noteCertificate, noteProxied } from '../../base/client-origin.ts';
+import { type Acceptance, acceptTls } from '../../base/link/secure.ts';
+import type { Shown } from '../../base/link/tls-context.ts';
 import { Lobby } from '../../base/lobby.ts';
 import type { ProxyGate } from '../proxy-gate.ts';
 import type { CertificateFiles } from './certificate-files.ts';
-import { certificateOf, handshakeFlaw } from './client-authority.ts';
+import { certificateOf } from './client-authority.ts';
 import { isRevoked, type Revocations } from './revocations.ts';
 
 export const TLS_HANDSHAKE = 0x16;
@@ -24,14 +26,14 @@ export type SocketServerFactory = (options: ServerOpts, onSocket: (socket: Socke
 
 /**
  * `isRequired`: connections without TLS are closed; `refusal` is what the door's protocol says to them then, if it has words before
- * a greeting. `asksForClusterCertificate`: while it is true, clients are asked for a certificate of the nodes' authority, and not of the users'.
+ * a greeting. `asksForClusterCertificate` is given for the admin port: while it is true, clients are asked for a certificate of the nodes' authority, and not of the users'.
  */
 export function doorServerFactory(
   certificates: CertificateFiles | null,
   isRequired: boolean,
   refusal: Buffer | null = null,
   gate?: ProxyGate,
-  asksForClusterCertificate = (): boolean => false,
+  asksForClusterCertificate?: () => boolean,
 ): SocketServerFactory {
   const listen: SocketServerFactory = (options, onSocket) =>
     createServer(options, gate === undefined ? onSocket : (socket) => gate(socket, onSocket));
@@ -55,7 +57,10 @@ export function doorServerFactory(
         if (first === null) return;
         socket.unshift(first);
         if (first[0] === TLS_HANDSHAKE)
-          secure(socket, certificates, deadline, onSocket, { ofCluster: asksForClusterCertificate() });
+          secure(socket, certificates, deadline, onSocket, {
+            needsNodeTls: asksForClusterCertificate !== undefined,
+            ofCluster: asksForClusterCertificate?.() ?? false,
+          });
         else if (isRequired) {
           clearTimeout(deadline);
           if (refusal === null) socket.destroy();
@@ -81,37 +86,31 @@ export function socketUpgrade(
     socket.on('error', ignore);
     const deadline = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS);
     socket.once('close', () => clearTimeout(deadline));
-    secure(socket, certificates, deadline, onSocket, { protocols: [protocol] });
+    secure(socket, certificates, deadline, onSocket, { protocol });
   };
 }
 
 /** Hands the socket on when the handshake is over. */
-export function secure(
+function secure(
   socket: Socket,
   certificates: CertificateFiles,
   deadline: NodeJS.Timeout,
   onSocket: (socket: Socket) => void,
-  { protocols, ofCluster = false }: { readonly protocols?: string[]; readonly ofCluster?: boolean } = {},
+  { ofCluster = false, ...acceptance }: Acceptance & { readonly ofCluster?: boolean },
 ): void {
-  const { clientAuthority, revocations } = certificates.current;
-  const tls = new TLSSocket(socket, {
-    isServer: true,
-    // A certificate that fails is no reason to end the handshake: its client may have a password.
-    requestCert: ofCluster || clientAuthority !== null,
-    rejectUnauthorized: false,
-    secureContext: ofCluster ? certificates.formingContext : certificates.doorContext,
-    ...(protocols === undefined ? {} : { ALPNProtocols: protocols }),
-  });
-  if (isProxied(socket)) noteProxied(tls, { address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 });
-  tls.on('error', ignore);
-  tls.once('secure', () => {
+  const { revocations } = certificates.current;
+  const context = ofCluster ? certificates.formingContext : certificates.doorContext;
+  const secured = acceptTls(socket, context, acceptance, (open, shown) => {
     clearTimeout(deadline);
-    tls.off('error', ignore);
-    if (ofCluster && isOfCluster(tls, revocations)) withClusterCertificate.add(tls);
-    const shown = !ofCluster && clientAuthority && certificateOf(tls, () => certificates.current.clientAuthority);
-    if (shown) noteCertificate(tls, shown);
-    onSocket(tls);
+    open.off('error', ignore);
+    if (ofCluster && isOfCluster(shown, revocations)) withClusterCertificate.add(open);
+    const certificate = !ofCluster && certificateOf(shown, () => certificates.current.clientAuthority);
+    if (certificate) noteCertificate(open, certificate);
+    onSocket(open);
   });
+  if (secured === socket) return;
+  if (isProxied(socket)) noteProxied(secured, { address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 });
+  secured.on('error', ignore);
 }
 
 /** Whether the client has shown a valid certificate of the nodes' authority. */
@@ -119,9 +118,8 @@ export function hasClusterCertificate(socket: Socket): boolean {
   return withClusterCertificate.has(socket);
 }
 
-function isOfCluster(socket: TLSSocket, revocations: Revocations): boolean {
-  const issued = socket.getPeerCertificate();
-  return issued?.raw !== undefined && handshakeFlaw(socket) === null && !isRevoked(issued, revocations);
+function isOfCluster({ chain, failure }: Shown, revocations: Revocations): boolean {
+  return failure === null && !isRevoked(new X509Certificate(chain[0] as Buffer).toLegacyObject(), revocations);
 }
 
 /** A connection that breaks during its handshake is nobody's yet. */

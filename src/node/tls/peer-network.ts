@@ -4,19 +4,14 @@
  * anywhere, and its identity is what the handshake of the transport says.
  */
 
-import {
-  createSecureContext,
-  createServer,
-  type SecureContext,
-  type Server,
-  type TLSSocket,
-  connect as tlsConnect,
-} from 'node:tls';
+import { X509Certificate } from 'node:crypto';
+import type { Socket } from 'node:net';
+import { acceptTls, dialTls } from '../../base/link/secure.ts';
+import type { Shown, TlsContext } from '../../base/link/tls-context.ts';
 import { type Connection, formatAddress, type Listener, type Network } from '../../base/network.ts';
-import { listenOn, remoteOf, SocketConnection } from '../system/real-network.ts';
-import { sharedLookup } from '../system/shared-lookup.ts';
+import { dialOptions, listenOn, remoteOf, SocketConnection } from '../system/real-network.ts';
 import { isOfNode } from './certificate-chain.ts';
-import type { CertificateFiles } from './certificate-files.ts';
+import { type CertificateFiles, nodesContext } from './certificate-files.ts';
 import { HANDSHAKE_TIMEOUT_MS } from './door-server.ts';
 import { type Issued, isRevoked } from './revocations.ts';
 
@@ -25,9 +20,8 @@ export type CertificateSource = Pick<CertificateFiles, 'current' | 'onChange'>;
 export class TlsNetwork implements Network {
   readonly #certificates: CertificateSource;
   /** Open connections, with the certificate of the other side. */
-  readonly #open = new Map<TLSSocket, Issued>();
-  /** For dialling. Making one parses the key and the certificates, which holds the event loop for milliseconds. */
-  #context: SecureContext | undefined;
+  readonly #open = new Map<Socket, Issued>();
+  #context: TlsContext | undefined;
 
   constructor(certificates: CertificateSource) {
     this.#certificates = certificates;
@@ -40,66 +34,49 @@ export class TlsNetwork implements Network {
   }
 
   listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener> {
-    return listenOn(this.server(onConnection), host, port);
+    return listenOn(host, port, (socket) => this.accept(socket, onConnection));
   }
 
-  /** One that does not listen yet. */
-  server(onConnection: (connection: Connection) => void): Server {
-    const server: Server = createServer(
-      {
-        ...this.#credentials(),
-        requestCert: true,
-        rejectUnauthorized: true,
-        noDelay: true,
-        keepAlive: true,
-        handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-      },
-      (socket) => {
-        if (this.#admit(socket)) onConnection(new NodeConnection(socket, remoteOf(socket)));
-        else socket.destroy();
-      },
-    );
-    // A handshake that fails is the other side's affair; it is told by TLS itself.
-    server.on('tlsClientError', (_error, socket) => socket.destroy());
-    this.#certificates.onChange(() => server.setSecureContext(this.#credentials()));
-    return server;
+  /** Takes a socket on which the handshake comes next. One that fails is the other side's affair. */
+  accept(socket: Socket, onConnection: (connection: Connection) => void): void {
+    const deadline = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS);
+    socket.on('error', () => undefined).once('close', () => clearTimeout(deadline));
+    const secured = acceptTls(socket, this.#currentContext(), {}, (open, shown) => {
+      clearTimeout(deadline);
+      if (this.#admit(open, shown)) onConnection(new NodeConnection(open, remoteOf(open)));
+    });
+    secured.on('error', () => secured.destroy());
   }
 
   connect(host: string, port: number): Connection {
-    this.#context ??= createSecureContext(this.#credentials());
-    const socket = tlsConnect({
-      secureContext: this.#context,
-      host,
-      port,
-      rejectUnauthorized: true,
-      checkServerIdentity: () => undefined,
-      lookup: sharedLookup,
+    const socket = dialTls(dialOptions(host, port), this.#currentContext(), (open, shown) => {
+      if (this.#admit(open, shown)) connection.onConnect();
     });
-    socket.setNoDelay(true);
-    socket.setKeepAlive(true, 30_000);
-    socket.once('secureConnect', () => {
-      if (!this.#admit(socket))
-        socket.destroy(new Error('the certificate of the other side is revoked, or not that of a node'));
-    });
-    return new NodeConnection(socket, formatAddress(host, port), 'secureConnect');
+    const connection = new NodeConnection(socket, formatAddress(host, port));
+    return connection;
   }
 
-  #admit(socket: TLSSocket): boolean {
-    const issued = socket.getPeerCertificate();
-    if (!socket.authorized || !isOfNode(issued)) return false;
-    if (isRevoked(issued, this.#certificates.current.revocations)) return false;
+  /** Destroys the socket unless the other side is a node. */
+  #admit(socket: Socket, { chain, failure }: Shown): boolean {
+    const issued = failure === null ? new X509Certificate(chain[0] as Buffer).toLegacyObject() : undefined;
+    if (issued === undefined || !isOfNode(issued) || isRevoked(issued, this.#certificates.current.revocations)) {
+      socket.destroy(new Error(failure?.text ?? 'the certificate of the other side is revoked, or not that of a node'));
+      return false;
+    }
     this.#open.set(socket, issued);
     socket.once('close', () => this.#open.delete(socket));
     return true;
   }
 
-  #credentials() {
-    const { ca, certificate, key } = this.#certificates.current;
-    return { ca, cert: certificate, key, minVersion: 'TLSv1.2' as const };
+  #currentContext(): TlsContext {
+    this.#context ??= nodesContext(this.#certificates.current);
+    return this.#context;
   }
 }
 
 /** Its owner hears nothing before the certificate of the other side is known to be a node's. */
 class NodeConnection extends SocketConnection {
   readonly isProven = true;
+
+  protected override connected(): void {}
 }

@@ -7,7 +7,7 @@
  *   use               takes both,  dials TLS
  *   require           takes TLS,   dials TLS
  */
-import { createServer, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { Network } from '../../base/network.ts';
 import { ClusterSecret, type SecretCopy } from '../../cluster/transport/cluster-secret.ts';
 import { type PeerGate, ProvingNetwork } from '../../cluster/transport/proving-network.ts';
@@ -31,16 +31,13 @@ export function peerNetwork(
   if (secret === undefined) return tls;
   const both: Network = {
     connect: (host, port) => plain.connect(host, port),
-    listen(host, port, onConnection) {
-      const secure = tls.server(onConnection);
-      const server = createServer({ noDelay: true, keepAlive: true }, (socket) =>
+    listen: (host, port, onConnection) =>
+      listenOn(host, port, (socket) =>
         afterFirstByte(socket, (first) => {
-          if (first === TLS_HANDSHAKE) secure.emit('connection', socket);
+          if (first === TLS_HANDSHAKE) tls.accept(socket, onConnection);
           else onConnection(new SocketConnection(socket, remoteOf(socket)));
         }),
-      );
-      return listenOn(server, host, port);
-    },
+      ),
   };
   const proving = new ProvingNetwork(both, secret);
   return {

@@ -9,7 +9,7 @@
 
 import { type Duplex, duplexPair } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
-import { connectDirectly } from '../../base/direct-socket.ts';
+import { connectLinked } from '../../base/link/links.ts';
 import { STANDBY_SECTION } from '../../cluster/catalog/standby-record.ts';
 import type { ClusterView, NodeId } from '../../cluster/view.ts';
 import { freeSpace } from '../../storage/free-space.ts';
@@ -303,7 +303,7 @@ export class PostgresGroup {
     const member = this.#member;
     if (server === undefined || !(member instanceof LocalMember)) stream.destroy();
     else
-      member.admission.admit(from, stream, () => member.streams.join(from, stream, connectDirectly(server.socketPath)));
+      member.admission.admit(from, stream, () => member.streams.join(from, stream, connectLinked(server.socketPath)));
   }
 
   /** Null when there is no answer in time. */

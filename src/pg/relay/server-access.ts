@@ -4,8 +4,8 @@
  */
 import { type Duplex, PassThrough } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
-import { connectDirectly } from '../../base/direct-socket.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { connectLinked } from '../../base/link/links.ts';
 import type { Connection } from '../../base/network.ts';
 import type { Tunnels } from '../../cluster/transport/tunnel.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
@@ -53,7 +53,7 @@ export class ServerAccess {
     if (server === null) return new ConnectionStream(cluster.openTunnel(node, nameOf(TUNNEL)));
     if (!takesClients(server))
       return new PassThrough().destroy(new FolkmootError('NOT_READY', NOT_READY, 'Try again.'));
-    return connectDirectly(server.socketPath);
+    return connectLinked(server.socketPath);
   }
 
   connectPooled(node: NodeId): Duplex {
@@ -77,7 +77,7 @@ export class ServerAccess {
     const server = this.#options.server();
     if (server === null) return NO_SERVER;
     if (!takesClients(server)) return NOT_READY;
-    return (connection) => join(this.#adopt(from, connection), connectDirectly(server.socketPath));
+    return (connection) => join(this.#adopt(from, connection), connectLinked(server.socketPath));
   }
 
   #acceptRequest(from: NodeId, token: string): ((connection: Connection) => void) | string {

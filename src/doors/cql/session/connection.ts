@@ -13,9 +13,9 @@
  */
 
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
 import { originOf } from '../../../base/client-origin.ts';
-import { readDirectly, writeTo } from '../../../base/direct-socket.ts';
+import type { Link } from '../../../base/link/link.ts';
+import { linkOf } from '../../../base/link/links.ts';
 import { share_bytes } from '../../../base/memory-shares.ts';
 import type { LoginRefusal } from '../../../cluster/access/access-control.ts';
 import type { Login } from '../../../cluster/access/login-rules.ts';
@@ -70,6 +70,7 @@ export class Connection implements Requester, AnswerOwner {
   readonly longPages = new LongPages(() => !this.#closed && this.#outputBytes() <= OUTPUT_BYTES_MAX);
   readonly #host: ConnectionContext<Connection>;
   readonly #socket: Socket;
+  readonly #link: Link;
   readonly #parser = new FrameParser();
   readonly #out = new ByteWriter();
   readonly #events = new Set<EventType>();
@@ -96,7 +97,7 @@ export class Connection implements Requester, AnswerOwner {
     this.#parser.isStranger = true;
     if (host.access.isRequired) host.lobby.enter(this, this.remote);
     socket.setNoDelay(true);
-    readDirectly(socket);
+    this.#link = linkOf(socket);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('error', () => this.destroy());
     socket.on('close', () => this.#onClose());
@@ -108,8 +109,7 @@ export class Connection implements Requester, AnswerOwner {
 
   /** For `system_views.clients`. */
   get view(): ClientView {
-    const socket = this.#socket;
-    const cipher = socket instanceof TLSSocket ? socket.getCipher() : undefined;
+    const { encryption } = this.#link;
     return {
       address: this.remote,
       port: this.remotePort,
@@ -118,8 +118,8 @@ export class Connection implements Requester, AnswerOwner {
       protocolVersion: this.version,
       requestCount: this.requestCount,
       user: this.user === '' ? undefined : this.user,
-      tlsProtocol: socket instanceof TLSSocket ? (socket.getProtocol() ?? undefined) : undefined,
-      tlsCipher: cipher?.name,
+      tlsProtocol: encryption?.protocol,
+      tlsCipher: encryption?.cipher,
     };
   }
 
@@ -560,10 +560,10 @@ export class Connection implements Requester, AnswerOwner {
     this.#host.statistics.bytesOut += bytes.length;
     this.#host.memory.noteTraffic(bytes.length);
     if (!this.#parser.segmented) {
-      writeTo(this.#socket, bytes);
+      this.#link.write(bytes);
       return;
     }
-    for (const segment of encodeSegments(bytes, this.#parser.compression === 'lz4')) writeTo(this.#socket, segment);
+    for (const segment of encodeSegments(bytes, this.#parser.compression === 'lz4')) this.#link.write(segment);
   }
 
   closeAfterReplies(): void {

@@ -11,8 +11,8 @@
  */
 import type { Duplex } from 'node:stream';
 import { assert } from '../../../base/assert.ts';
+import { writeTo } from '../../../base/link/links.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { write } from '../protocol/burst.ts';
 import { Server } from '../protocol/codes.ts';
 import { FrameReader, frameSizes } from '../protocol/frame-reader.ts';
 import {
@@ -336,7 +336,7 @@ export class ServerConnection {
     // PostgreSQL drops the statement without a name at a simple query.
     this.unnamed = null;
     this.#reader.sizes = WORK_SIZES;
-    write(this.stream, message);
+    writeTo(this.stream, message);
   }
 
   #onData(chunk: Buffer): void {

@@ -2,9 +2,8 @@
  * What leaves on one stream in one go: pieces of the chunks that came in, and messages made here. What lies side by side is one piece,
  * so a chunk that is passed on whole is written as it is.
  */
-import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
-import { writeDirectly } from '../../../base/direct-socket.ts';
+import { writeTo } from '../../../base/link/links.ts';
 
 /** Up to here, several pieces are copied into one buffer: that is cheaper than a vector of them. */
 const COPY_MAX = 16 * 1_024;
@@ -52,7 +51,7 @@ export class Burst {
     let isWritable = true;
     const pieces = this.#pieces;
     this.#cut();
-    if (this.#bytes <= COPY_MAX) isWritable = write(stream, joined(pieces, this.#bytes));
+    if (this.#bytes <= COPY_MAX) isWritable = writeTo(stream, joined(pieces, this.#bytes));
     else {
       stream.cork();
       for (const piece of pieces) isWritable = stream.write(piece);
@@ -72,7 +71,7 @@ export class Burst {
     this.#chunk = NOTHING;
     this.#from = 0;
     this.#to = 0;
-    return write(stream, from === 0 && to === chunk.length ? chunk : chunk.subarray(from, to));
+    return writeTo(stream, from === 0 && to === chunk.length ? chunk : chunk.subarray(from, to));
   }
 
   #cut(): void {
@@ -87,12 +86,6 @@ export class Burst {
     this.#from = 0;
     this.#to = 0;
   }
-}
-
-/** As `stream.write`, and past the stream's queue where that can be done. */
-export function write(stream: Writable, bytes: Buffer): boolean {
-  const written = stream instanceof Socket ? writeDirectly(stream, bytes, bytes.length) : 0;
-  return written === bytes.length || stream.write(written === 0 ? bytes : bytes.subarray(written));
 }
 
 function joined(pieces: readonly Buffer[], length: number): Buffer {

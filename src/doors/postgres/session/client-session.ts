@@ -13,7 +13,7 @@
  */
 
 import type { Socket } from 'node:net';
-import { readDirectly } from '../../../base/direct-socket.ts';
+import { linkOf } from '../../../base/link/links.ts';
 import type { Login } from '../../../cluster/access/login-rules.ts';
 import {
   cancelled,
@@ -181,7 +181,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     const socket = this.#socket;
     const { input } = this;
     const ended = (): void => (input.endsWithTerminate ? this.leave() : this.destroy());
-    readDirectly(socket);
+    linkOf(socket);
     socket.on('data', (chunk: Buffer) => input.received(chunk));
     for (const event of ['error', 'end', 'close']) socket.on(event, ended);
     socket.on('drain', () => this.#connection?.resume());

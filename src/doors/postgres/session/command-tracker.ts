@@ -6,12 +6,14 @@
  * 2. No statement is sent behind DEALLOCATE or DISCARD ALL until its outcome is known and the backend is repaired. So what they make
  *    the gateway forget is all from before them.
  */
+
+import { writeTo } from '../../../base/link/links.ts';
 import { Mark } from '../pool/backend-marks.ts';
 import type { PoolMode } from '../pool/kinds.ts';
 import { Expect } from '../pool/pipeline.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ClientIdentity, ServerConnection } from '../pool/server-connection.ts';
-import { type Burst, write } from '../protocol/burst.ts';
+import type { Burst } from '../protocol/burst.ts';
 import { Client } from '../protocol/codes.ts';
 import { closeMessage, message, NO_TEXT, parseMessage, query, SYNC } from '../protocol/messages.ts';
 import { ALL, type Command, type PlacedCommand } from '../sql/commands.ts';
@@ -267,8 +269,8 @@ export class CommandTracker {
     pipeline.expect(end);
     if (this.#owed !== '') {
       to.unnamed = null;
-      write(to.stream, query(this.#owed));
-    } else write(to.stream, Buffer.concat([...[...this.#standIns].map(closeMessage), SYNC]));
+      writeTo(to.stream, query(this.#owed));
+    } else writeTo(to.stream, Buffer.concat([...[...this.#standIns].map(closeMessage), SYNC]));
     return true;
   }
 

@@ -16,7 +16,8 @@
 
 import type { Socket } from 'node:net';
 import type { Origin } from '../../../base/client-origin.ts';
-import { readDirectly } from '../../../base/direct-socket.ts';
+import type { Link } from '../../../base/link/link.ts';
+import { linkOf } from '../../../base/link/links.ts';
 import type { Lobby } from '../../../base/lobby.ts';
 import { unpooled } from '../../../base/slab.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -112,6 +113,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   readonly #host: ConnectionContext;
   readonly #socket: Socket;
+  readonly #link: Link;
   readonly #parser: RespParser;
   readonly #transaction: TransactionState;
   readonly #authentication: Authentication;
@@ -155,7 +157,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     this.#admission = new Admission(this, this.#transaction);
     this.#dispatcher = new Dispatcher(this, this.#transaction, this.#admission, host);
     socket.setNoDelay(true);
-    readDirectly(socket);
+    this.#link = linkOf(socket);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('end', () => this.#onEnd());
     socket.on('error', () => this.destroy());
@@ -323,7 +325,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     this.#held ??= this.#parser.next();
     // A pipeline that will mostly be forwarded stays together, and so do its replies.
     if (this.#parser.heldBytes > 0 && this.#isSpread()) return;
-    output.begin(this.#socket);
+    output.begin(this.#link);
     try {
       while (this.#held !== undefined && this.#answerRead(this.#held)) {
         this.#held = undefined;
@@ -658,7 +660,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     if (this.#getsMessages() && this.door.lease.state !== 'held') return false;
     const output = this.#host.output;
     const statistics = this.door.statistics;
-    output.begin(this.#socket);
+    output.begin(this.#link);
     const hasFailedOver = replies.drainInto(output, statistics, this.door.configuration.closesAtFailover);
     if (!this.#sent(output.end())) return false;
     if (hasFailedOver) {

@@ -2,13 +2,11 @@
  * Turns the finished replies of a connection into as few socket writes as possible: all small ones of a turn in one
  * buffer, large values as they are.
  *
- * One buffer serves the whole door. The kernel usually takes a write at once, and then the buffer is free again; when it
- * does not, the socket keeps the buffer and the door takes a new one.
+ * One buffer serves the whole door: a link copies what it cannot send at once.
  */
 
-import type { Socket } from 'node:net';
 import { copyBytes } from '../../../base/copy-bytes.ts';
-import { writeDirectly } from '../../../base/direct-socket.ts';
+import type { Link } from '../../../base/link/link.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { putDecimal } from './decimal.ts';
 import { ReplyForm, type ReplyHolder } from './reply-writer.ts';
@@ -23,14 +21,14 @@ const LF = 0x0a;
 const MINUS = 0x2d;
 
 export class OutputAssembler {
-  #buffer: Buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES.value);
+  readonly #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES.value);
   #length = 0;
-  #socket: Socket | undefined;
+  #link: Link | undefined;
   #sent = 0;
   #corked = false;
 
-  begin(socket: Socket): void {
-    this.#socket = socket;
+  begin(link: Link): void {
+    this.#link = link;
     this.#sent = 0;
     this.#corked = false;
   }
@@ -54,8 +52,8 @@ export class OutputAssembler {
   /** Hands everything over; returns the bytes. */
   end(): number {
     this.#flush();
-    if (this.#corked) this.#socket?.uncork();
-    this.#socket = undefined;
+    if (this.#corked) this.#link?.socket.uncork();
+    this.#link = undefined;
     return this.#sent;
   }
 
@@ -93,10 +91,7 @@ export class OutputAssembler {
   #bytes(source: Buffer, start: number, end: number): void {
     const length = end - start;
     if (length > this.copiedBytes_max) {
-      if (!this.#corked) this.#socket?.cork();
-      this.#corked = true;
-      this.#flush();
-      this.#write(start === 0 && end === source.length ? source : source.subarray(start, end));
+      this.#writeLarge(start === 0 && end === source.length ? source : source.subarray(start, end));
       return;
     }
     this.#reserve(length);
@@ -110,20 +105,18 @@ export class OutputAssembler {
 
   #flush(): void {
     if (this.#length === 0) return;
-    const socket = this.#socket;
-    const length = this.#length;
+    this.#link?.send(this.#buffer, this.#length);
+    this.#sent += this.#length;
     this.#length = 0;
-    if (socket === undefined) return;
-    const written = this.#corked ? 0 : writeDirectly(socket, this.#buffer, length);
-    this.#sent += written;
-    if (written === length) return;
-    this.#write(this.#buffer.subarray(written, length));
-    // Corked writes, and writes that the kernel did not take at once, keep the buffer.
-    if (this.#corked || socket.writableLength > 0) this.#buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES.value);
   }
 
-  #write(bytes: Buffer): void {
+  /** It leaves in one system call with what lies before and behind it. */
+  #writeLarge(bytes: Buffer): void {
+    const socket = this.#link?.socket;
+    if (!this.#corked) socket?.cork();
+    this.#corked = true;
+    this.#flush();
     this.#sent += bytes.length;
-    this.#socket?.write(bytes);
+    socket?.write(bytes);
   }
 }
