@@ -9,6 +9,7 @@
 import type { Timer } from '../base/clock.ts';
 import type { Connection } from '../base/network.ts';
 import { Scheduler } from '../base/scheduler.ts';
+import type { Overlay } from '../storage/overlay/overlay.ts';
 import { FILLER_GROUP } from '../storage/wal/format.ts';
 import { Outcome, type TabletOperation, type TabletRead } from '../tablet/operation.ts';
 import type { Tablet } from '../tablet/tablet.ts';
@@ -439,6 +440,15 @@ export class Cluster implements Router, Tunnels {
   inBatch(work: () => void): void {
     if (this.#node.host === null) work();
     else this.#node.host.requests.run(work);
+  }
+
+  inReadRun(work: () => void): void {
+    if (this.#node.host === null) work();
+    else this.#node.host.requests.runReads(work);
+  }
+
+  overlayLedHere(slot: number): Overlay | undefined {
+    return this.#routing.slots.overlayLedHere(slot);
   }
 
   readNow(slot: number, read: TabletRead): boolean {

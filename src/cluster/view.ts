@@ -5,6 +5,7 @@
 
 import type { NodePorts } from '../base/ports.ts';
 import type { Scheduler } from '../base/scheduler.ts';
+import type { Overlay } from '../storage/overlay/overlay.ts';
 import type { TabletOperation, TabletRead } from '../tablet/operation.ts';
 import type { Sibling } from './machines.ts';
 import type { ReplyBacklog } from './transport/reply-backlog.ts';
@@ -157,6 +158,10 @@ export interface Router {
    * (tablet/request-batch.ts).
    */
   inBatch(work: () => void): void;
+  /** As `inBatch`, for `work` that only calls `readNow`. The clock, too, is read once for all. */
+  inReadRun(work: () => void): void;
+  /** That of the slot's tablet, if this node leads it. What is found there counts only within a `readNow` that succeeds. */
+  overlayLedHere(slot: Slot): Overlay | undefined;
   /** Evaluates a read here. True when its result is linearizable as it stands; otherwise it has had no effect, and is for `submit`. */
   readNow(slot: Slot, read: TabletRead): boolean;
   /** Has stored keys of the slot's tablet read from the disk in the background, if this node would serve the operation. */

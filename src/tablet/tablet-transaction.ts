@@ -11,6 +11,7 @@ import { LongWork } from './long-work.ts';
 import { type History, Outcome, RefusedError, type Transaction } from './operation.ts';
 import { type ReceiptRoom, ReceiptWriter } from './receipts/receipt-format.ts';
 import type { ReceiptMemory } from './receipts/receipt-memory.ts';
+import type { RequestBatch } from './request-batch.ts';
 import { Suspension } from './suspension.ts';
 
 /** An entry has to fit into one frame between nodes (1 GiB), behind the smaller ones that are in it already. */
@@ -97,8 +98,7 @@ export class LeaderTransaction implements Transaction {
   }
 
   /** Where there is a `refusal`, the first write throws it, and what only reads is served. */
-  begin(refusal: Outcome = Outcome.done): void {
-    const wall = this.#clock.wall_ms();
+  begin(refusal: Outcome = Outcome.done, wall = this.#clock.wall_ms()): void {
     if (wall > this.now_ms || wall < this.now_ms - STANDSTILL_MS_MAX) this.now_ms = Math.floor(wall);
     this.sequence += 1;
     this.wrote = false;
@@ -108,8 +108,8 @@ export class LeaderTransaction implements Transaction {
   }
 
   /** For a read that is answered at once or not at all: it may not write, nor read on once it has met a write in flight. */
-  beginRead(): void {
-    this.begin(Outcome.refused);
+  beginRead(requests: RequestBatch): void {
+    this.begin(Outcome.refused, requests.wall_ms(this.#clock));
     this.disk.interrupts();
   }
 

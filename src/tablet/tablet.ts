@@ -280,10 +280,10 @@ export class Tablet extends ReplicaState {
   /** Evaluates a read on a serving leader. True when its result may be given out at once; otherwise it is to be submitted. */
   readNow(read: TabletRead, isReadOnly = false): boolean {
     const transaction = this.#transaction;
-    const { work } = this.#host;
+    const { work, requests } = this.#host;
     transaction.isOnReserve = false;
     transaction.isReadOnly = isReadOnly;
-    transaction.beginRead();
+    transaction.beginRead(requests);
     work.begin(this.raft);
     try {
       if (!this.#ranUnderLease()) return false;

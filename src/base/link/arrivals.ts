@@ -1,20 +1,20 @@
 /**
- * Tells which requests have arrived together. The batched links read many sockets before they hand out the bytes of the first, so a look
- * at a lease or a clock that is made for the first of them comes after the arrival of all.
+ * The batched links read many sockets before they hand out the bytes of the first. A door may wait for the last of them, and serve the
+ * requests of all together, with one look at its clock and its leases.
  */
 class Arrivals {
-  /** The same number for as long as the bytes of one read, of one socket or many, are handed out. At other times it is 0. */
-  current = 0;
-  #last = 0;
+  /** The bytes of a batch are being handed out. */
+  isOpen = false;
+  readonly #waiting: (() => void)[] = [];
 
-  /** More bytes have been read. */
-  begin(): void {
-    this.#last += 1;
-    this.current = this.#last;
+  /** Only while it is open. `serve` is called in this turn, before its output is sent. */
+  afterLast(serve: () => void): void {
+    this.#waiting.push(serve);
   }
 
-  end(): void {
-    this.current = 0;
+  close(): void {
+    this.isOpen = false;
+    for (let serve = this.#waiting.pop(); serve !== undefined; serve = this.#waiting.pop()) serve();
   }
 }
 

@@ -86,7 +86,7 @@ export class Poller {
       let batches = 1;
       while (this.#serveBatch() === BATCH_MAX && batches < BATCHES_MAX) batches += 1;
     } finally {
-      arrivals.end();
+      arrivals.close();
       this.outbox.flush();
     }
   };
@@ -102,7 +102,7 @@ export class Poller {
       this.#transfers.add(Direction.read, descriptor, this.#area.address + index * (room + GAP_BYTES), room);
     }
     this.#transfers.run(this.#results);
-    arrivals.begin();
+    arrivals.isOpen = count > 1;
     for (let index = 0; index < count; index += 1) {
       const reader = batch[index] as Reader;
       batch[index] = undefined;
@@ -110,13 +110,13 @@ export class Poller {
       this.#handOut(reader, index * (room + GAP_BYTES), result);
       if (result === room) this.#readOn(reader, index * (room + GAP_BYTES), room);
     }
+    arrivals.close();
     return count;
   }
 
   #readOn(reader: Reader, at: number, room: number): void {
     for (let reads = 1, result = room; result === room && reads < READS_MAX && this.#has(reader); reads += 1) {
       result = this.#transfers.one(Direction.read, reader.descriptor, this.#area.address + at, room);
-      arrivals.begin();
       this.#handOut(reader, at, result);
     }
   }

@@ -5,6 +5,7 @@
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Scheduler } from '../../base/scheduler.ts';
+import type { Overlay } from '../../storage/overlay/overlay.ts';
 import { turns } from '../../tablet/host-rig.test-support.ts';
 import { Outcome, type TabletOperation, type TabletRead } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
@@ -315,6 +316,14 @@ export class RigRouter implements Router {
 
   inBatch(work: () => void): void {
     this.#rig.host.requests.run(work);
+  }
+
+  inReadRun(work: () => void): void {
+    this.#rig.host.requests.runReads(work);
+  }
+
+  overlayLedHere(slot: number): Overlay | undefined {
+    return this.#slots.overlayLedHere(slot);
   }
 
   readNow(slot: number, read: TabletRead): boolean {

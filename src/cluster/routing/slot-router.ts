@@ -4,6 +4,7 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
+import type { Overlay } from '../../storage/overlay/overlay.ts';
 import { Outcome, type TabletRead } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { NodeId, RoutedOperation, TabletId } from '../view.ts';
@@ -121,6 +122,12 @@ export class SlotRouter {
     const replica = this.#places[slot]?.replica;
     if (replica !== undefined && (replica.serving || staleRead) && !this.#draining)
       for (const key of keys) replica.overlay.prefetch(key);
+  }
+
+  /** As `Router.overlayLedHere`. */
+  overlayLedHere(slot: number): Overlay | undefined {
+    const replica = this.#places[slot]?.replica;
+    return replica?.serving ? replica.overlay : undefined;
   }
 
   /** As `Router.readNow`. */

@@ -32,6 +32,8 @@ export class TestNodes {
       view: () => ({ self, nodes }) as unknown as ClusterView,
       submit: unused,
       inBatch: unused,
+      inReadRun: unused,
+      overlayLedHere: unused,
       readNow: unused,
       submitToTablet: unused,
       ledTablets: unused,

@@ -30,7 +30,7 @@ import { Blocking } from './blocking/blocking.ts';
 import { commandSpecs } from './commands/all.ts';
 import { performForSibling } from './commands/client.ts';
 import { Connection, type ConnectionContext } from './connection/connection.ts';
-import { ImmediateReads } from './connection/immediate-reads.ts';
+import { ReadRun } from './connection/read-run.ts';
 import { Evictor } from './eviction/evictor.ts';
 import { DATABASES_SECTION, DatabaseMap } from './execution/database-map.ts';
 import { Executor } from './execution/executor.ts';
@@ -212,7 +212,7 @@ export class RedisDoor implements Door {
       hotKeys,
       memory: this.#ports.memory,
       output,
-      reads: new ImmediateReads(this.#services, output, hotKeys),
+      reads: new ReadRun(this.#services, output, hotKeys),
       writer: new ReplyWriter(),
       turn,
       flushLater: (connection) => flushes.add(connection),

@@ -35,10 +35,10 @@ export class Generation implements WriteBatchPlaces {
   }
 
   /** Null when the key is deleted, undefined when this generation says nothing of it. */
-  get(key: ByteKey, hashed: HashedKey): Buffer | null | undefined {
+  get(hashed: HashedKey): Buffer | null | undefined {
     const cell = this.table.find(hashed);
     if (cell !== NO_CELL) return this.table.value(cell);
-    return this.ranges?.has(key) === true ? null : undefined;
+    return this.ranges !== null && hashed.isIn(this.ranges) ? null : undefined;
   }
 
   range(lo: ByteKey, hi: ByteKey): void {

@@ -24,6 +24,17 @@ export class HashSlots {
     return this.#from(hash << 1, hash);
   }
 
+  /** Has the processor fetch where `first` begins. The result means nothing. */
+  touch(hash: number): number {
+    return this.#slots[(hash << 1) & (this.#slots.length - SLOT_WORDS)] as number;
+  }
+
+  /** That of the first slot with this hash, or 0. */
+  firstAddress(hash: number): number {
+    const slot = this.first(hash);
+    return slot === NO_SLOT ? 0 : this.address(slot);
+  }
+
   next(slot: number, hash: number): number {
     return this.#from(slot + SLOT_WORDS, hash);
   }

@@ -7,6 +7,7 @@
 import { randomFillSync } from 'node:crypto';
 import { copyBytes } from '../../base/copy-bytes.ts';
 import { type ByteKey, KEY_BYTES_MAX } from '../ordered-store.ts';
+import type { RangeSet } from './range-set.ts';
 
 /** A longer key is cut here. It is still too long to equal a stored one. */
 const LOADED_BYTES_MAX = KEY_BYTES_MAX + 1;
@@ -23,8 +24,14 @@ export class HashedKey {
   length = 0;
   /** 30 bits, so that it is a small integer to V8. */
   hash = 0;
-  readonly #words = new Int32Array(WORDS_MAX);
-  readonly #bytes = Buffer.from(this.#words.buffer);
+  readonly #words: Int32Array;
+  readonly #bytes: Buffer;
+
+  /** `bytes_max`: no longer key is given to it. */
+  constructor(bytes_max = LOADED_BYTES_MAX) {
+    this.#words = new Int32Array(wordsOf(bytes_max) + 1);
+    this.#bytes = Buffer.from(this.#words.buffer);
+  }
 
   /** Becomes this key. */
   of(key: ByteKey): this {
@@ -36,6 +43,13 @@ export class HashedKey {
   /** Becomes the key data[from, to). */
   ofBytes(data: Uint8Array, from: number, to: number): this {
     copyBytes(data, from, from + this.#begin(to - from), this.#bytes, 0);
+    return this.#hashed();
+  }
+
+  /** Becomes the key that is `prefix` with data[from, to) behind it. */
+  ofParts(prefix: Uint8Array, data: Uint8Array, from: number, to: number): this {
+    this.#begin(prefix.length + to - from);
+    copyBytes(data, from, to, this.#bytes, copyBytes(prefix, 0, prefix.length, this.#bytes, 0));
     return this.#hashed();
   }
 
@@ -57,6 +71,10 @@ export class HashedKey {
     const words = this.#words;
     for (let i = wordsOf(this.length); i > 0; i -= 1) if (records[at + i] !== words[i - 1]) return false;
     return true;
+  }
+
+  isIn(ranges: RangeSet): boolean {
+    return ranges.hasBytes(this.#bytes, 0, this.length);
   }
 
   writeTo(records: Int32Array, at: number): void {

@@ -27,6 +27,7 @@ const COPY_STEP_BYTES = threshold('storage.copy-step', 512 * 1024, 16 * 1024);
 const WORD_BYTES = 4;
 const WORDS_MIN = 64;
 const POINTER_BYTES = 8;
+const USUAL_RECORD_WORDS = 12;
 
 const NO_RECORDS = new Int32Array(0);
 const NO_BYTES = Buffer.alloc(0);
@@ -104,6 +105,20 @@ export class KeyTable {
       if (key.isAt(this.#records, cell + KEY)) return cell;
     }
     return NO_CELL;
+  }
+
+  /** As `HashSlots.touch`. */
+  touchSlot(hash: number): number {
+    return this.#slots.touch(hash);
+  }
+
+  /** The same for the record that `find` will look at first, which may lie across two lines of the cache. */
+  touchRecord(hash: number): number {
+    const cell = this.#slots.firstAddress(hash);
+    const records = this.#records;
+    return cell === NO_CELL
+      ? 0
+      : (records[cell] as number) ^ (records[Math.min(cell + USUAL_RECORD_WORDS, this.end) - 1] as number);
   }
 
   /** Adds a key that is not there, without a value. */

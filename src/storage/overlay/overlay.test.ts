@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { shrinkThresholds } from '../../base/thresholds.ts';
 import { MemoryStore } from '../memory-store.test-support.ts';
 import type { ByteKey } from '../ordered-store.ts';
+import { KeyRun } from './key-run.ts';
 import { KeyTable } from './key-table.ts';
 import { type FlushSet, Overlay, type PendingBatch } from './overlay.ts';
 import { ReadCachePool } from './read-cache.ts';
@@ -371,6 +372,7 @@ function encode(fill: (batch: PendingBatch) => void): Buffer {
 }
 
 /** No cache, one that holds two or three entries, one that holds all. */
+const RUN = new KeyRun(64);
 const CACHE_BYTES = [0, 330, 1_000_000];
 
 /** The overlay next to plain sorted maps: one for what is applied, one per batch in flight on top of it. */
@@ -493,6 +495,19 @@ class Model {
     }
   }
 
+  /** A run may leave a key open, but what it finds is both committed and the newest. */
+  #checkRun(keys: readonly ByteKey[]): void {
+    for (const key of keys) RUN.add(this.overlay).ofParts(bytes(key[0] ?? ''), bytes(key), 1, key.length);
+    RUN.lookUp();
+    const wrong = keys.filter((key, at) => {
+      const found = RUN.valueAt(at);
+      const value = text(found ?? undefined);
+      return found !== undefined && (value !== this.newest.get(key) || value !== this.applied.get(key));
+    });
+    RUN.clear();
+    expect(wrong).toEqual([]);
+  }
+
   check(keys: readonly ByteKey[]): void {
     // Lists are compared as a whole: an `expect` for each key would be most of the time.
     const all = (read: (key: ByteKey) => string | undefined): (string | undefined)[] => keys.map(read);
@@ -509,6 +524,7 @@ class Model {
       return value;
     });
     expect(newest).toEqual(all((key) => this.newest.get(key)));
+    this.#checkRun(keys);
     expect(tooEarly).toEqual([]);
     this.checkScan('', '\xff', false, this.#places % 4 === 0);
   }

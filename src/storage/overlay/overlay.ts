@@ -124,14 +124,35 @@ export class Overlay {
   }
 
   #applied(key: ByteKey, hashed: HashedKey): Buffer | undefined {
-    let seen = this.#young.get(key, hashed);
-    if (seen === undefined) seen = this.#frozen?.get(key, hashed);
+    const seen = this.#inMemory(hashed);
     if (seen !== undefined) return seen ?? undefined;
-    const cached = this.#cache.get(hashed);
-    if (cached !== undefined) return cached ?? undefined;
     const value = this.#store.get(key);
     this.#cache.add(key, hashed, value ?? null);
     return value;
+  }
+
+  /** What is committed: null for no value, and undefined where the store has to be asked. */
+  #inMemory(key: HashedKey): Buffer | null | undefined {
+    let seen = this.#young.get(key);
+    if (seen === undefined) seen = this.#frozen?.get(key);
+    return seen === undefined ? this.#cache.get(key) : seen;
+  }
+
+  /** The newest value, or null for none. Undefined where the store has to be asked, or a write in flight may concern the key. */
+  getSettled(key: HashedKey): Buffer | null | undefined {
+    return this.#inFlightRanges.length > 0 || this.#pending.mayHave(key.hash) ? undefined : this.#inMemory(key);
+  }
+
+  /** The first step of a run of lookups (key-run.ts). The result means nothing. */
+  touchSlots(hash: number): number {
+    return this.#young.table.touchSlot(hash) ^ (this.#frozen?.table.touchSlot(hash) ?? 0) ^ this.#cache.touchSlot(hash);
+  }
+
+  /** The second. */
+  touchRecords(hash: number): number {
+    return (
+      this.#young.table.touchRecord(hash) ^ (this.#frozen?.table.touchRecord(hash) ?? 0) ^ this.#cache.touchRecord(hash)
+    );
   }
 
   get coldReads(): OrderedStore['coldReads'] {
@@ -151,9 +172,7 @@ export class Overlay {
   prefetch(key: ByteKey): boolean {
     const hashed = sought.of(key);
     const isHere =
-      this.#young.get(key, hashed) !== undefined ||
-      this.#frozen?.get(key, hashed) !== undefined ||
-      this.#cache.has(hashed);
+      this.#young.get(hashed) !== undefined || this.#frozen?.get(hashed) !== undefined || this.#cache.has(hashed);
     return this.isClosed || this.coldReads.prefetch(isHere ? null : key);
   }
 

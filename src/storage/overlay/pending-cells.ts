@@ -39,6 +39,13 @@ export class PendingCells {
     return cell;
   }
 
+  /** False only if no key with this hash is here. */
+  mayHave(hash: number): boolean {
+    let cell = this.size === 0 ? undefined : this.#buckets[hash & (this.#buckets.length - 1)];
+    while (cell !== undefined && cell.hash !== hash) cell = cell.next;
+    return cell !== undefined;
+  }
+
   /** The caller gives a new cell its batch at once. */
   obtain(key: ByteKey): PendingCell {
     const { hash } = written.of(key);

@@ -61,6 +61,14 @@ export class ReadCache {
     return value;
   }
 
+  touchSlot(hash: number): number {
+    return this.#values.touchSlot(hash);
+  }
+
+  touchRecord(hash: number): number {
+    return this.#values.touchRecord(hash);
+  }
+
   /** For a look ahead of the read, which would otherwise count as a second hit. */
   has(key: HashedKey): boolean {
     this.#isRead = true;

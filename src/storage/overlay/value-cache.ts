@@ -12,6 +12,7 @@ import type { RangeSet } from './range-set.ts';
 
 const KEY = 1;
 const WORD_BYTES = 4;
+const CACHE_LINE_WORDS = 16;
 /** A record's slot, with its share of the empty ones. */
 const SLOT_BYTES = 16;
 /** An address is the number of a block, from 1, and a place in it. */
@@ -110,6 +111,20 @@ export class ValueCache {
     const at = address & PLACE_MASK;
     const mark = words[at] as number;
     return mark === 0 ? null : viewOf(memory, (at + KEY + key.recordWords) * WORD_BYTES, mark - 1);
+  }
+
+  /** As `HashSlots.touch`. */
+  touchSlot(hash: number): number {
+    return this.#slots.touch(hash);
+  }
+
+  /** The same for the beginning of the record that `get` will look at first. */
+  touchRecord(hash: number): number {
+    const address = this.#slots.firstAddress(hash);
+    if (address === 0) return 0;
+    const { words, used } = this.#blockOf(address);
+    const at = address & PLACE_MASK;
+    return (words[at] as number) ^ (words[Math.min(at + CACHE_LINE_WORDS, used - 1)] as number);
   }
 
   /** For a key that is not here. Key and value together fit into the largest block. */

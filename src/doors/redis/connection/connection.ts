@@ -16,7 +16,7 @@
 
 import type { Socket } from 'node:net';
 import type { Origin } from '../../../base/client-origin.ts';
-import type { Link } from '../../../base/link/link.ts';
+import { copyOf, type Link } from '../../../base/link/link.ts';
 import { linkOf } from '../../../base/link/links.ts';
 import type { Lobby } from '../../../base/lobby.ts';
 import { unpooled } from '../../../base/slab.ts';
@@ -47,9 +47,9 @@ import type { OutputLimit } from '../server/output-limits.ts';
 import { type Command, CommandKind } from '../table/command-table.ts';
 import { Admission } from './admission.ts';
 import { Authentication, deniedText } from './authentication.ts';
-import { ConnectionState, flowOf, Stage } from './connection-state.ts';
+import { ConnectionState, Flow, flowOf, Stage } from './connection-state.ts';
 import { type DispatchContext, Dispatcher } from './dispatcher.ts';
-import type { ImmediateReads } from './immediate-reads.ts';
+import type { ReadRun, RunReader } from './read-run.ts';
 import { Push, ReplyQueue } from './reply-queue.ts';
 
 type ConnectionCommand = Command<ClientConnection>;
@@ -57,6 +57,9 @@ type ConnectionCommand = Command<ClientConnection>;
 const IN_FLIGHT_MAX = threshold('redis.inFlightCommands', 16_384, 4);
 const IN_FLIGHT_BYTES_MAX = threshold('redis.inFlightBytes', 64 * 1_048_576, 256);
 const UNSENT_BYTES_MAX = threshold('redis.unsentBytes', 1_048_576);
+
+/** More input is taken at once, so that reading stops in time when the node is behind. */
+const JOINING_BYTES_MAX = 8_192;
 
 /** Ends a wait that is to go on in another physical database. */
 const SWAPPED = Buffer.from('-SWAPPED\r\n');
@@ -70,7 +73,7 @@ export interface ConnectionContext {
   readonly hotKeys: HotKeys;
   readonly memory: ClientMemory;
   readonly output: OutputAssembler;
-  readonly reads: ImmediateReads;
+  readonly reads: ReadRun;
   readonly turn: TurnBudget;
   /** For replies of commands that this node answers itself. */
   readonly writer: ReplyWriter;
@@ -79,7 +82,7 @@ export interface ConnectionContext {
   closed(connection: Connection): void;
 }
 
-export class Connection implements DispatchContext, Waiter, Listener {
+export class Connection implements DispatchContext, Waiter, Listener, RunReader {
   id: number;
   readonly requester = this;
   readonly kind: PortKind;
@@ -88,6 +91,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   readonly remoteHost: string;
   readonly local: string;
   readonly created_ms: number;
+  readonly link: Link;
   name = '';
   libraryName = '';
   libraryVersion = '';
@@ -113,7 +117,6 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   readonly #host: ConnectionContext;
   readonly #socket: Socket;
-  readonly #link: Link;
   readonly #parser: RespParser;
   readonly #transaction: TransactionState;
   readonly #authentication: Authentication;
@@ -130,6 +133,8 @@ export class Connection implements DispatchContext, Waiter, Listener {
   /** As it was after the requests at hand had arrived. */
   #lease: LeaseState = 'held';
   #waitsForTurn = false;
+  /** Its input waits for that of the other connections of this turn. */
+  #hasJoined = false;
   /** Set while input is taken: replies are written when it is over. */
   #taking = false;
   /** The physical database of the blocking command. */
@@ -157,8 +162,8 @@ export class Connection implements DispatchContext, Waiter, Listener {
     this.#admission = new Admission(this, this.#transaction);
     this.#dispatcher = new Dispatcher(this, this.#transaction, this.#admission, host);
     socket.setNoDelay(true);
-    this.#link = linkOf(socket);
-    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
+    this.link = linkOf(socket);
+    this.link.lendTo((bytes, from, to) => this.#onData(copyOf(bytes, from, to)));
     socket.on('end', () => this.#onEnd());
     socket.on('error', () => this.destroy());
     socket.on('close', () => this.#onClose());
@@ -263,7 +268,9 @@ export class Connection implements DispatchContext, Waiter, Listener {
       this.destroy();
       return;
     }
-    this.#take();
+    const mayJoin = this.#replies.head === undefined && this.#parser.heldBytes <= JOINING_BYTES_MAX;
+    if (mayJoin) this.#hasJoined ||= this.#host.reads.join(this);
+    if (!mayJoin || !this.#hasJoined) this.#take();
   }
 
   /** It may be told while requests that have arrived still wait to be taken. */
@@ -291,7 +298,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     this.#lease = this.isLoading ? 'held' : this.door.lease.state;
     if (this.order.waitsForTurn) this.#waitForTurn();
     try {
-      if (this.#readsAtOnce() && this.#mayTake()) this.#answerReads();
+      if (this.#readsAtOnce()) this.#answerReads();
       while (this.#mayTake()) {
         const request = this.#held ?? this.#parser.next();
         if (request === undefined) break;
@@ -315,44 +322,77 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #readsAtOnce(): boolean {
     if (this.#replies.head !== undefined || this.#lease !== 'held' || this.isLoading || !this.authenticated)
       return false;
+    if (!this.#mayTake() || this.order.waitsForTurn) return false;
     if (this.#transaction.active || this.isSilent || this.isListening || this.tracked !== undefined) return false;
     return this.door.monitors.size === 0 && this.door.clients.pauseMode === 'none';
   }
 
-  /** Answers the reads at the front of the input (immediate-reads.ts). The first other request is left in `#held`. */
+  /** Answers the reads at the front of the input (read-run.ts). */
   #answerReads(): void {
-    const { output, reads, turn } = this.#host;
+    const { reads, turn } = this.#host;
     this.#held ??= this.#parser.next();
-    // A pipeline that will mostly be forwarded stays together, and so do its replies.
-    if (this.#parser.heldBytes > 0 && this.#isSpread()) return;
-    output.begin(this.#link);
-    try {
-      while (this.#held !== undefined && this.#answerRead(this.#held)) {
-        this.#held = undefined;
-        if (turn.isSpent || (output.hasSent && this.#awaitsClient())) break;
-        this.#held = this.#parser.next();
-      }
-    } finally {
-      reads.end();
-      const bytes = output.end();
-      if (bytes > 0) this.#sent(bytes);
+    while (this.#addReads()) {
+      reads.answer();
+      if (turn.isSpent) this.#waitForTurn();
+      if (this.#held !== undefined || !this.#mayTake()) return;
+      this.#held = this.#parser.next();
     }
-    if (turn.isSpent) this.#waitForTurn();
+  }
+
+  offerReads(lease: LeaseState): void {
+    const { reads } = this.#host;
+    if (reads.isFull) reads.answer();
+    this.#lease = lease;
+    if (this.#held !== undefined || !this.#readsAtOnce()) return;
+    this.#held = this.#parser.nextAtHand();
+    this.#addReads();
+  }
+
+  /** Adds the request that is held to the run, and the reads behind it. False when it is none for a run. */
+  #addReads(): boolean {
+    const parser = this.#parser;
+    // A pipeline that will mostly be forwarded stays together, and so do its replies.
+    if (this.#held === undefined || (parser.heldBytes > 0 && this.#isSpread()) || !this.#addRead(this.#held))
+      return false;
+    this.#held = undefined;
+    while (!this.#host.reads.isFull) {
+      const { position } = parser;
+      const request = parser.nextAtHand();
+      if (request !== undefined && this.#addRead(request)) continue;
+      parser.goBackTo(position);
+      break;
+    }
+    return true;
   }
 
   #isSpread(): boolean {
     return this.kind === 'single' && this.physicalDatabase === 0 && this.door.topology.view().nodes.length > 1;
   }
 
-  #answerRead(request: Request): boolean {
+  #addRead(request: Request): boolean {
     const command = this.door.table.find(request);
     if (command?.isPlainRead !== true || !command.arityFits(request.count)) return false;
     if (this.#authentication.denialOf(command, request) !== null) return false;
-    if (!this.#host.reads.answer(this, command, request)) return false;
-    this.#count();
-    command.calls += 1;
-    this.lastCommand = command.fullName;
-    return true;
+    return this.#host.reads.add(this, command, request, this.#parser.position);
+  }
+
+  readsAnswered(count: number, last: Command, bytes: number): void {
+    this.#count(count);
+    this.lastCommand = last.fullName;
+    this.#sent(bytes);
+  }
+
+  takeBack(request: Request, position: number): void {
+    this.#held = request;
+    this.#parser.goBackTo(position);
+  }
+
+  goOn(): void {
+    this.#hasJoined = false;
+    const isAtRest = this.#held === undefined && this.#state.flow === Flow.free && this.#share.state === 'free';
+    // Without input, `next` only lets go of the last chunk.
+    if (isAtRest && this.#parser.heldBytes === 0) this.#parser.next();
+    else this.#take();
   }
 
   #endInput(): void {
@@ -385,12 +425,12 @@ export class Connection implements DispatchContext, Waiter, Listener {
     return (
       this.#replies.answers >= IN_FLIGHT_MAX.value ||
       this.#replies.bytes >= IN_FLIGHT_BYTES_MAX.value ||
-      this.#awaitsClient()
+      this.awaitsClient
     );
   }
 
   /** It has to read its replies first; `drain` tells when it has. */
-  #awaitsClient(): boolean {
+  get awaitsClient(): boolean {
     return this.#socket.writableLength > UNSENT_BYTES_MAX.value && this.#socket.writableNeedDrain;
   }
 
@@ -398,7 +438,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #regulate(): void {
     const state = this.#state;
     const isPaused = (this.#isHeld() && this.blocked === undefined) || this.#waitsForTurn || this.#isFull();
-    const awaitsClient = isPaused && this.#awaitsClient();
+    const awaitsClient = isPaused && this.awaitsClient;
     const wasReading = state.readsSocket;
     state.flow = flowOf(isPaused, awaitsClient && this.authenticated, this.#fitsWindow(awaitsClient));
     if (state.readsSocket === wasReading) return;
@@ -458,9 +498,9 @@ export class Connection implements DispatchContext, Waiter, Listener {
     if (this.#skipReplies > 0) this.#skipReplies -= 1;
   }
 
-  #count(): void {
-    this.commandCount += 1;
-    this.door.statistics.commandsProcessed += 1;
+  #count(commands = 1): void {
+    this.commandCount += commands;
+    this.door.statistics.commandsProcessed += commands;
   }
 
   observe(command: ConnectionCommand, request: Request): void {
@@ -660,7 +700,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     if (this.#getsMessages() && this.door.lease.state !== 'held') return false;
     const output = this.#host.output;
     const statistics = this.door.statistics;
-    output.begin(this.#link);
+    output.begin(this.link);
     const hasFailedOver = replies.drainInto(output, statistics, this.door.configuration.closesAtFailover);
     if (!this.#sent(output.end())) return false;
     if (hasFailedOver) {

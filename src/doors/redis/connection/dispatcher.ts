@@ -17,7 +17,7 @@ import type { Sender } from '../pubsub/sender.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import { type Command, CommandKind } from '../table/command-table.ts';
 import type { Admission } from './admission.ts';
-import { countHotKeys } from './immediate-reads.ts';
+import { countHotKeys } from './read-run.ts';
 
 type ConnectionCommand = Command<ClientConnection>;
 

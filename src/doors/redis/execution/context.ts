@@ -91,6 +91,10 @@ export class CommandContext {
   isDiskFull = false;
   /** CLIENT NO-TOUCH. */
   noTouch = false;
+  /** The key that was asked for last: a run of reads asks before the command does. */
+  #key = '';
+  #keyOf: Request | undefined;
+  #keyIndex = 0;
 
   constructor(
     limits: CommandLimits,
@@ -159,10 +163,14 @@ export class CommandContext {
 
   /** The user key that argument `index` is. */
   key(index: number): string {
-    const start = this.request.start(index);
-    const end = this.request.end(index);
-    if (end - start > KEY_NAME_BYTES_MAX) throw replyError(keyTooLongText(KEY_NAME_BYTES_MAX));
-    return this.request.buffer.latin1Slice(start, end);
+    const { request } = this;
+    if (request.length(index) > KEY_NAME_BYTES_MAX) throw replyError(keyTooLongText(KEY_NAME_BYTES_MAX));
+    if (request !== this.#keyOf || index !== this.#keyIndex) {
+      this.#key = request.string(index);
+      this.#keyOf = request;
+      this.#keyIndex = index;
+    }
+    return this.#key;
   }
 
   /** An element of a collection, a field, a member or a value, as latin1 text. */

@@ -39,6 +39,10 @@ export interface Evaluation extends ReplyHolder {
   readonly staleRead: boolean;
   readonly owner: ReplyOwner;
   readonly replyBytes: number;
+  /** Of a read of one key: its metadata, or null for none, where that was looked up already. */
+  readonly keyValue?: Buffer | null | undefined;
+  /** Nothing worth timing has happened since the last evaluation ended, so one reading of the clock serves both. */
+  readonly follows?: boolean;
   /** Set above -1 when nothing was done, since the command belongs to that slot. */
   wantedSlot: number;
   /** May refuse the reply for its size. */
@@ -81,6 +85,7 @@ export class Evaluator {
   meter: MemoryMeter | undefined;
   /** Of the command that was evaluated last. */
   took_ms = 0;
+  #ended_ms = 0;
   readonly slowLog: SlowLog;
   readonly #logger: Logger;
   readonly turn: TurnBudget;
@@ -162,12 +167,14 @@ export class Evaluator {
     context.wantedSlot = -1;
     context.isPinned = false;
     context.effects.begin(transaction.now_ms);
-    const start_ms = this.clock.monotonic_ms();
+    const start_ms = operation.follows === true ? this.#ended_ms : this.clock.monotonic_ms();
     operation.replyForm = ReplyForm.none;
     let evictionMessages = 0;
     try {
       this.#admit(operation, transaction);
       evictionMessages = context.effects.messages?.length ?? 0;
+      if (operation.keyValue !== undefined)
+        context.keyspace.know(operation.keySlot, context.key(command.singleKeyIndex), operation.keyValue ?? undefined);
       (command.run as (context: CommandContext) => void)(context);
       context.effects.commandDone(command.fullName, operation.request);
     } catch (error) {
@@ -177,7 +184,8 @@ export class Evaluator {
     }
     reply.takeInto(operation, lentBytes_max);
     operation.wantedSlot = context.wantedSlot;
-    this.took_ms = this.clock.monotonic_ms() - start_ms;
+    this.#ended_ms = this.clock.monotonic_ms();
+    this.took_ms = this.#ended_ms - start_ms;
     operation.checkReply();
     this.turn.spend(operation.replyBytes, this.took_ms);
     // A script that starts again in another slot publishes there.

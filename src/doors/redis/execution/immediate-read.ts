@@ -21,6 +21,8 @@ export class ImmediateRead implements Evaluation {
   term = ANY_TERM;
   /** As for `ReplyWriter.takeInto`. */
   lentBytes_max = 0;
+  keyValue: Buffer | null | undefined = undefined;
+  follows = false;
   readonly staleRead = false;
   wantedSlot = -1;
   replyForm: ReplyForm = ReplyForm.none;
@@ -45,13 +47,15 @@ export class ImmediateRead implements Evaluation {
     this.command = command;
     this.request = request;
     this.keySlot = keySlot;
-    if (!this.#evaluator.router.readNow(homeSlot(keySlot), this)) return false;
-    this.#evaluator.record(this);
-    return true;
+    this.follows = this.#evaluator.router.readNow(homeSlot(keySlot), this);
+    if (this.follows) this.#evaluator.record(this);
+    return this.follows;
   }
 
   /** Lets go of the last request and its reply, which may be large. */
   end(): void {
+    this.follows = false;
+    this.keyValue = undefined;
     this.request = NO_REQUEST;
     this.replyBuffer = Constant.empty;
   }

@@ -29,6 +29,7 @@ import { createHash } from 'node:crypto';
 import { assert } from '../../../base/assert.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { type ByteKey, KEY_BYTES_MAX } from '../../../storage/ordered-store.ts';
+import type { HashedKey } from '../../../storage/overlay/hashed-key.ts';
 import { homeSlot, isDatabaseSlot } from './databases.ts';
 import { scanHash } from './scan-hash.ts';
 
@@ -50,6 +51,7 @@ const SPACES = 5;
 const META_CODE = 0x6d;
 const DIGEST_BYTES = 32;
 const POSITION_BYTES = 6;
+const SLOT_AT = 4;
 
 /** The least key of a slot in a space; with `further` 1, the least after the slot. */
 function slotStart(space: number, slot: number, further = 0): ByteKey {
@@ -64,6 +66,8 @@ export function slotOfKey(key: ByteKey): number {
 
 /** Length of what precedes the user key in a metadata key of database 0. */
 export const META_PREFIX_BYTES = 7;
+/** What `metaKey` puts before a user key, at most. */
+export const META_BYTES_MAX = META_PREFIX_BYTES + POSITION_BYTES;
 
 /** True for a key that needs a stand-in, and for a stand-in. */
 export const isLongKey = (key: string): boolean => key.length > USER_KEY_BYTES_MAX;
@@ -81,6 +85,18 @@ export function longKeyEntry(slot: number, standIn: string): ByteKey {
 
 export function metaKey(slot: number, userKey: string): ByteKey {
   return metaRangeStart(slot, isDatabaseSlot(slot) ? scanHash(userKey) : 0) + storedKey(userKey);
+}
+
+const metaPrefix = Buffer.from(metaRangeStart(0, 0), 'latin1');
+
+/** Makes `key` the `metaKey` of the user key bytes[from, to), which is not a long one. */
+export function loadMetaKey(key: HashedKey, slot: number, bytes: Buffer, from: number, to: number): void {
+  if (isDatabaseSlot(slot)) key.of(metaKey(slot, bytes.latin1Slice(from, to)));
+  else {
+    metaPrefix[SLOT_AT] = slot >>> 8;
+    metaPrefix[SLOT_AT + 1] = slot;
+    key.ofParts(metaPrefix, bytes, from, to);
+  }
 }
 
 /** Of a stored key of any door. */

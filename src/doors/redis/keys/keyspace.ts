@@ -98,6 +98,11 @@ export class Keyspace {
   #cachedMetaKey = '';
   #cachedRaw: Buffer | undefined = undefined;
 
+  /** What a run of reads has looked up already. */
+  #knownSlot = -1;
+  #knownKey = '';
+  #knownRaw: Buffer | undefined = undefined;
+
   /** Collections made in this transaction. */
   #collections = 0;
 
@@ -112,11 +117,20 @@ export class Keyspace {
   bind(transaction: Transaction): void {
     this.#transaction = transaction;
     this.#cachedSlot = -1;
+    this.#knownSlot = -1;
+    this.#knownRaw = undefined;
     this.#collections = 0;
     this.hits = 0;
     this.misses = 0;
     this.metExpiry_ms = 0;
     this.written.clear();
+  }
+
+  /** For a transaction that cannot write: this is what it would get for the key's metadata. */
+  know(slot: number, key: string, raw: Buffer | undefined): void {
+    this.#knownSlot = slot;
+    this.#knownKey = key;
+    this.#knownRaw = raw;
   }
 
   /** After keys were removed past this object. */
@@ -139,7 +153,7 @@ export class Keyspace {
 
   /** The metadata value of a key that is there. */
   find(slot: number, key: string): Buffer | undefined {
-    const raw = this.#raw(slot, key);
+    const raw = slot === this.#knownSlot && key === this.#knownKey ? this.#knownRaw : this.#raw(slot, key);
     if (raw === undefined || this.#isExpired(slot, raw)) {
       this.misses += 1;
       if (raw !== undefined) this.#noteExpiry(raw);

@@ -173,6 +173,22 @@ export class RespParser {
     return undefined;
   }
 
+  /** Where the next request begins. It means something until `next` or `push` is called. */
+  get position(): number {
+    return this.#at;
+  }
+
+  /** As `next`, if that is a usual request which lies right here. It never throws, and `goBackTo` can undo it. */
+  nextAtHand(): Request | undefined {
+    return this.#missing < 0 && this.#at < this.#end && this.#buffer[this.#at] === STAR ? this.#readWhole() : undefined;
+  }
+
+  goBackTo(position: number): void {
+    if (position === this.#at) return;
+    this.#at = position;
+    this.#begin = position;
+  }
+
   #nextInBuffer(): Request | undefined {
     for (;;) {
       if (this.#missing < 0) {
