@@ -14,7 +14,7 @@ import { CHUNK_BYTES, copyOf, type Encryption, LINK, Link, type WriteCallback } 
 import { descriptorOf, stopReading } from './node-handles.ts';
 import { NO_PARCEL, type Sender } from './outbox.ts';
 import type { Poller, Reader } from './poller.ts';
-import type { Shown } from './tls-context.ts';
+import type { Shown } from './shown.ts';
 import type { TlsSession, Wire } from './tls-session.ts';
 
 /** A long write is encrypted as the other side takes it, and no more than this in one turn of the event loop. */

@@ -13,7 +13,7 @@ const SIGNATURES = {
   BIO_read: 'int (P, P, int)',
   BIO_ctrl: 'long (P, int, long, P)',
   BIO_ctrl_pending: 'size_t (P)',
-  ERR_get_error: 'unsigned long ()',
+  ERR_peek_last_error: 'unsigned long ()',
   ERR_clear_error: 'void ()',
   ERR_reason_error_string: 'const char *(unsigned long)',
   EVP_PKEY_free: 'void (P)',
@@ -85,14 +85,12 @@ export function callbackOf(parameters: string[], callback: (...parameters: numbe
   return koffi().register(callback, koffi().pointer(koffi().proto('int', parameters)));
 }
 
-/** Its `cause` is OpenSSL's number, if there is one. Also empties the thread's queue of errors, in which Node.js would take them for its own. */
+/** Also empties the thread's queue of errors, in which Node.js would take them for its own. */
 export function lastError(doing: string): Error {
-  const { ERR_get_error, ERR_reason_error_string, ERR_clear_error } = openssl();
-  const code = ERR_get_error();
-  const reason = ERR_reason_error_string(code);
+  const { ERR_peek_last_error, ERR_reason_error_string, ERR_clear_error } = openssl();
+  const reason = ERR_reason_error_string(ERR_peek_last_error());
   ERR_clear_error();
-  const error = new Error(`${doing}: ${reason ?? 'no reason is known'}`, code === 0 ? {} : { cause: code });
-  return Object.assign(error, { code: 'EPROTO' });
+  return Object.assign(new Error(`${doing}: ${reason ?? 'no reason is known'}`), { code: 'EPROTO' });
 }
 
 /** It holds for as long as the bytes are referred to. */

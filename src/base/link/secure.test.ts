@@ -18,7 +18,8 @@ import {
 } from './ends.test-support.ts';
 import { linkOf } from './links.ts';
 import { type Acceptance, acceptTls, dialTls } from './secure.ts';
-import { type Shown, TlsContext, type TlsSettings } from './tls-context.ts';
+import type { Shown } from './shown.ts';
+import { TlsContext, type TlsSettings } from './tls-context.ts';
 
 const [OURS, FOREIGN] = [await newSettings(), await newSettings()];
 const host = '127.0.0.1';
@@ -82,7 +83,7 @@ describe.each(BACKENDS)('TLS on %s links', (backend) => {
     for (const { certificate: cert, key } of [OURS, FOREIGN, {} as TlsSettings])
       await allOf(clientOf(port, { cert, key }).end('x'));
     expect(shown.map(({ failure }) => failure?.isOutOfDate)).toEqual([undefined, false, false]);
-    expect(shown.map(({ chain }) => chain[0])).toEqual([
+    expect(shown.map(({ own }) => own?.raw)).toEqual([
       new X509Certificate(OURS.certificate).raw,
       new X509Certificate(FOREIGN.certificate).raw,
       undefined,

@@ -6,7 +6,8 @@ import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { TLSSocket, connect as tlsConnect } from 'node:tls';
 import { BatchedLink } from './batched-link.ts';
 import { linkOf, socketBackend } from './links.ts';
-import { NOTHING_SHOWN, type Shown, type TlsContext } from './tls-context.ts';
+import { NOTHING_SHOWN, type Shown, shownOf } from './shown.ts';
+import type { TlsContext } from './tls-context.ts';
 import { type Role, TlsSession } from './tls-session.ts';
 
 export type OnSecure = (socket: Socket, shown: Shown) => void;
@@ -66,15 +67,20 @@ function secureBatched(socket: Socket, context: TlsContext, role: Role, onSecure
 function shownOver(socket: TLSSocket): Shown {
   // Only a `tls.Server` sets `authorized`, from this same method. Without it, no certificate counts.
   const { ssl } = socket as { ssl?: { verifyError?: () => NodeJS.ErrnoException | null | undefined } };
-  if (ssl?.verifyError === undefined) return NOTHING_SHOWN;
+  const der: Buffer | undefined = socket.getPeerCertificate()?.raw;
+  if (ssl?.verifyError === undefined || der === undefined) return NOTHING_SHOWN;
   const error = ssl.verifyError();
-  // Node.js hands these out once. `getPeerCertificate(true)` would give one chain only, linked by names: it may lack the intermediate that
-  // OpenSSL has used, and it ends early where they are out of order.
-  const chain: Buffer[] = [];
+  const isOutOfDate = error?.code === 'CERT_HAS_EXPIRED' || error?.code === 'CERT_NOT_YET_VALID';
+  return shownOf(der, error ? { isOutOfDate, text: error.message } : null, () => sentOver(socket));
+}
+
+/**
+ * Node.js hands these out once. `getPeerCertificate(true)` would give one chain only, linked by names: it may lack the intermediate that
+ * OpenSSL has used, and it ends early where they are out of order.
+ */
+function sentOver(socket: TLSSocket): Buffer[] {
+  const sent: Buffer[] = [];
   for (let each = socket.getPeerX509Certificate(); each !== undefined; each = each.issuerCertificate)
-    chain.push(each.raw);
-  if (chain.length === 0) return NOTHING_SHOWN;
-  if (error === null || error === undefined) return { chain, failure: null };
-  const isOutOfDate = error.code === 'CERT_HAS_EXPIRED' || error.code === 'CERT_NOT_YET_VALID';
-  return { chain, failure: { isOutOfDate, text: error.message } };
+    sent.push(each.raw);
+  return sent;
 }

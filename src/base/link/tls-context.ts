@@ -12,22 +12,14 @@ export interface TlsSettings {
   readonly trusted?: Buffer | undefined;
 }
 
-/** What the other side has shown in the handshake. A certificate that fails does not end it: a client may have a password, too. */
-export interface Shown {
-  /** All that it has sent, as DER, its own first. */
-  readonly chain: readonly Buffer[];
-  /** Null only if it has sent a certificate and OpenSSL has verified its chain. */
-  readonly failure: { readonly isOutOfDate: boolean; readonly text: string } | null;
-}
-
-export const NOTHING_SHOWN: Shown = { chain: [], failure: { isOutOfDate: false, text: 'no certificate was shown' } };
-
 const SESSION_CONTEXT = 'folkmoot';
 const VERSION_MIN = { name: 'TLSv1.2', number: constants.TLS1_2_VERSION } as const;
 /** OpenSSL's macros are calls of `SSL_CTX_ctrl` with these numbers. */
 const Control = { mode: 33, readAhead: 41, sessionCacheMode: 44, addChainCertificate: 89, versionMin: 123 } as const;
 /** An idle connection holds no buffers then, which are 34 KB. */
 const SSL_MODE_RELEASE_BUFFERS = 0x10;
+/** Sent or received, as in Node's TLS: no decompressor is to get a stranger's bytes. */
+const SSL_OP_NO_CERTIFICATE_COMPRESSION = 2 ** 32 + 2 ** 33;
 const SSL_SESS_CACHE_OFF = 0;
 const SSL_VERIFY_PEER = 1;
 
@@ -78,7 +70,7 @@ function optionsOf({ trusted }: TlsSettings): number {
 
 function allow(context: Pointer, settings: TlsSettings): void {
   const ssl = openssl();
-  ssl.SSL_CTX_set_options(context, optionsOf(settings));
+  ssl.SSL_CTX_set_options(context, optionsOf(settings) + SSL_OP_NO_CERTIFICATE_COMPRESSION);
   succeeded(ssl.SSL_CTX_ctrl(context, Control.versionMin, VERSION_MIN.number, 0));
   ssl.SSL_CTX_ctrl(context, Control.mode, SSL_MODE_RELEASE_BUFFERS, 0);
   ssl.SSL_CTX_ctrl(context, Control.readAhead, 1, 0);

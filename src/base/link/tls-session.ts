@@ -13,7 +13,8 @@ import { CHUNK_BYTES, type Encryption } from './link.ts';
 import { type Area, areaOf } from './linux.ts';
 import { addressOf, callbackOf, lastError, type OpenSsl, openssl, type Pointer } from './openssl.ts';
 import { PARCEL_BYTES_MAX } from './outbox.ts';
-import { NOTHING_SHOWN, type Shown, type TlsContext } from './tls-context.ts';
+import { NOTHING_SHOWN, type Shown, shownOf } from './shown.ts';
+import type { TlsContext } from './tls-context.ts';
 
 /** A chunk may complete a record that began before it, and one more is asked for than there is. */
 const OPENED_BYTES = 2 * CHUNK_BYTES;
@@ -99,6 +100,7 @@ export class TlsSession {
   /** An `SSL`, or 0 once it is freed. */
   #session: Pointer;
   isEstablished = false;
+  /** The other side has ended its half, by `close_notify` or by a fatal alert. */
   hasHeardGoodbye = false;
   failure: Error | undefined;
   /** What the last `open` has made TLS send by itself. */
@@ -148,20 +150,22 @@ export class TlsSession {
     const isTaken = from === to || ssl.BIO_write(bench.inlet, bench.addressOf(bytes) + from, to - from) === to - from;
     for (let more = 1; more > 0; length += Math.max(0, more))
       more = ssl.SSL_read(session, bench.opened.address + length, OPENED_BYTES - length);
+    const wasEstablished = this.isEstablished;
+    // OpenSSL counts a later message that is cut short as a handshake, too. It takes no early data, so plain text proves the first.
+    this.isEstablished ||= length > 0 || ssl.SSL_is_init_finished(session) === 1;
     if (!isTaken || ssl.SSL_want(session) !== SSL_READING || ssl.BIO_ctrl_pending(bench.inlet) > 0) this.#stopReading();
-    this.isEstablished ||= this.failure === undefined && ssl.SSL_is_init_finished(session) === 1;
+    // A certificate that fails leaves errors, although the handshake goes on.
+    else if (!wasEstablished) ssl.ERR_clear_error();
     this.answeredBytes = this.#drain();
-    assert(length === 0 || this.isEstablished || this.failure !== undefined, 'plain text follows the handshake');
     return length;
   }
 
-  /** OpenSSL has stopped for another reason than that it needs more bytes. */
+  /** OpenSSL has stopped for another reason than that it needs more bytes. The queue of errors may also hold some of Node's. */
   #stopReading(): void {
     const ssl = this.#ssl;
     const error = lastError('TLS has failed');
-    // A fatal alert of the other side sets the same flag, but leaves a reason.
-    const isGoodbye = (ssl.SSL_get_shutdown(this.#session) & SSL_RECEIVED_SHUTDOWN) !== 0 && error.cause === undefined;
-    if (isGoodbye) this.hasHeardGoodbye = true;
+    if (this.isEstablished && (ssl.SSL_get_shutdown(this.#session) & SSL_RECEIVED_SHUTDOWN) !== 0)
+      this.hasHeardGoodbye = true;
     else this.failure = error;
     ssl.BIO_ctrl(this.#bench.inlet, BIO_CTRL_RESET, 0, 0);
   }
@@ -199,16 +203,18 @@ export class TlsSession {
     const own = ssl.SSL_get0_peer_certificate(this.#session);
     // Without a certificate, OpenSSL's result says that all is well.
     if (own === 0) return NOTHING_SHOWN;
-    const stack = ssl.SSL_get_peer_cert_chain(this.#session);
-    const others = Array.from({ length: Math.max(0, ssl.OPENSSL_sk_num(stack)) }, (_, at) =>
-      ssl.OPENSSL_sk_value(stack, at),
-    );
-    // On a client, the stack has the server's own certificate, too.
-    const chain = [own, ...others.filter((each) => each !== own)].map((each) => this.#derOf(each));
     const result = ssl.SSL_get_verify_result(this.#session);
-    if (result === Verified.ok) return { chain, failure: null };
     const isOutOfDate = result === Verified.expired || result === Verified.notYetValid;
-    return { chain, failure: { isOutOfDate, text: ssl.X509_verify_cert_error_string(result) ?? '' } };
+    const failure =
+      result === Verified.ok ? null : { isOutOfDate, text: ssl.X509_verify_cert_error_string(result) ?? '' };
+    return shownOf(this.#derOf(own), failure, () => {
+      const stack = ssl.SSL_get_peer_cert_chain(this.#session);
+      const others = Array.from({ length: Math.max(0, ssl.OPENSSL_sk_num(stack)) }, (_, at) =>
+        ssl.OPENSSL_sk_value(stack, at),
+      );
+      // On a client, the stack has the server's own certificate, too.
+      return [own, ...others.filter((each) => each !== own)].map((each) => this.#derOf(each));
+    });
   }
 
   #derOf(certificate: Pointer): Buffer {

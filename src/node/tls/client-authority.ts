@@ -2,10 +2,10 @@
  * Whose certificates clients may log in with: `client-ca.crt` in a node's TLS folder, less what `client-ca.crl` revokes. OpenSSL checks
  * the chain in the handshake. Revocations are checked here, since they also end open connections.
  */
-import { hash, X509Certificate } from 'node:crypto';
+import { hash, type X509Certificate } from 'node:crypto';
 import type { PeerCertificate } from 'node:tls';
 import type { CertificateFlaw, ClientCertificate } from '../../base/client-origin.ts';
-import type { Shown } from '../../base/link/tls-context.ts';
+import { parseDer, type Shown } from '../../base/link/shown.ts';
 import { isOfNode, withSigners } from './certificate-chain.ts';
 import type { RevocationList } from './revocation-list.ts';
 
@@ -22,16 +22,14 @@ const verdicts = new WeakMap<ClientAuthority, Map<string, CertificateFlaw | null
 const VERDICTS_MAX = 10_000;
 
 /** Undefined if the client has shown none. `authority` gives the one in use at the moment. */
-export function certificateOf(
-  { chain, failure }: Shown,
-  authority: () => ClientAuthority | null,
-): ClientCertificate | undefined {
-  if (chain[0] === undefined) return undefined;
-  const own = new X509Certificate(chain[0]).toLegacyObject();
+export function certificateOf(shown: Shown, authority: () => ClientAuthority | null): ClientCertificate | undefined {
+  const { own, failure } = shown;
+  if (own === undefined) return undefined;
   const names = namesOf(own);
   // A node's certificate is no user's, also where one authority issues both.
   if (isOfNode(own)) return { names, flaw: () => 'foreign' };
   if (failure !== null) return { names, flaw: () => (failure.isOutOfDate ? 'expired' : 'foreign') };
+  const { chain } = shown;
   let judgedBy: ClientAuthority | null | undefined;
   let flaw: CertificateFlaw | null = null;
   return {
@@ -60,7 +58,7 @@ function laterFlaw(chain: readonly Buffer[], authority: ClientAuthority | null):
 
 /** OpenSSL does not tell which of them it has verified, so every true signer counts. */
 function flawOf(chain: readonly Buffer[], { trusted, revoked }: ClientAuthority): CertificateFlaw | null {
-  const [own, ...shown] = chain.map((raw) => new X509Certificate(raw)) as [X509Certificate];
+  const [own, ...shown] = chain.map(parseDer) as [X509Certificate];
   const signed = withSigners(own, shown, trusted);
   if (signed === null) return 'foreign';
   return signed.some(({ raw }) => revoked.has(raw)) ? 'revoked' : null;

@@ -3,16 +3,14 @@
  * (16) from everything that the doors' protocols begin with. Without certificates this is a plain server and costs nothing.
  */
 
-import { X509Certificate } from 'node:crypto';
 import { createServer, type Server, type ServerOpts, type Socket } from 'node:net';
 import { isProxied, noteCertificate, noteProxied } from '../../base/client-origin.ts';
 import { type Acceptance, acceptTls } from '../../base/link/secure.ts';
-import type { Shown } from '../../base/link/tls-context.ts';
 import { Lobby } from '../../base/lobby.ts';
 import type { ProxyGate } from '../proxy-gate.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import { certificateOf } from './client-authority.ts';
-import { isRevoked, type Revocations } from './revocations.ts';
+import { isRevoked } from './revocations.ts';
 
 export const TLS_HANDSHAKE = 0x16;
 /** From the first packet to the end of the handshake. */
@@ -103,7 +101,7 @@ function secure(
   const secured = acceptTls(socket, context, acceptance, (open, shown) => {
     clearTimeout(deadline);
     open.off('error', ignore);
-    if (ofCluster && isOfCluster(shown, revocations)) withClusterCertificate.add(open);
+    if (ofCluster && shown.failure === null && !isRevoked(shown.own, revocations)) withClusterCertificate.add(open);
     const certificate = !ofCluster && certificateOf(shown, () => certificates.current.clientAuthority);
     if (certificate) noteCertificate(open, certificate);
     onSocket(open);
@@ -116,10 +114,6 @@ function secure(
 /** Whether the client has shown a valid certificate of the nodes' authority. */
 export function hasClusterCertificate(socket: Socket): boolean {
   return withClusterCertificate.has(socket);
-}
-
-function isOfCluster({ chain, failure }: Shown, revocations: Revocations): boolean {
-  return failure === null && !isRevoked(new X509Certificate(chain[0] as Buffer).toLegacyObject(), revocations);
 }
 
 /** A connection that breaks during its handshake is nobody's yet. */

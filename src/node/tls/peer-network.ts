@@ -4,10 +4,10 @@
  * anywhere, and its identity is what the handshake of the transport says.
  */
 
-import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { acceptTls, dialTls } from '../../base/link/secure.ts';
-import type { Shown, TlsContext } from '../../base/link/tls-context.ts';
+import type { Shown } from '../../base/link/shown.ts';
+import type { TlsContext } from '../../base/link/tls-context.ts';
 import { type Connection, formatAddress, type Listener, type Network } from '../../base/network.ts';
 import { dialOptions, listenOn, remoteOf, SocketConnection } from '../system/real-network.ts';
 import { isOfNode } from './certificate-chain.ts';
@@ -57,13 +57,12 @@ export class TlsNetwork implements Network {
   }
 
   /** Destroys the socket unless the other side is a node. */
-  #admit(socket: Socket, { chain, failure }: Shown): boolean {
-    const issued = failure === null ? new X509Certificate(chain[0] as Buffer).toLegacyObject() : undefined;
-    if (issued === undefined || !isOfNode(issued) || isRevoked(issued, this.#certificates.current.revocations)) {
+  #admit(socket: Socket, { own, failure }: Shown): boolean {
+    if (failure !== null || !isOfNode(own) || isRevoked(own, this.#certificates.current.revocations)) {
       socket.destroy(new Error(failure?.text ?? 'the certificate of the other side is revoked, or not that of a node'));
       return false;
     }
-    this.#open.set(socket, issued);
+    this.#open.set(socket, own);
     socket.once('close', () => this.#open.delete(socket));
     return true;
   }
