@@ -21,6 +21,8 @@ const { values } = parseArgs({
     processes: { type: 'string', default: '1' },
     // The database of the SQL workloads moves to new groups, each with a reader.
     groups: { type: 'boolean', default: false },
+    // Between the nodes, and for the workloads' clients.
+    tls: { type: 'boolean', default: false },
     nemesis: { type: 'string', default: FAULT_KINDS.join(',') },
     clients: { type: 'string', default: '2' },
     // The folder with the programs of another minor version of PostgreSQL.
@@ -56,6 +58,7 @@ const report = await runAndShow({
   nodes,
   processes: Number(values.processes),
   groups: values.groups,
+  tls: values.tls,
   clients: Number(values.clients),
   faults,
   out: values.out,

@@ -20,6 +20,8 @@ export interface PostgresConnectionOptions {
   readonly user: string;
   readonly password: string;
   readonly database: string;
+  /** One that is connecting already, in place of a new one. */
+  readonly socket?: Socket;
 }
 
 export class PostgresConnection {
@@ -28,10 +30,10 @@ export class PostgresConnection {
   /** Resolves when the next query may leave, or with why the login failed. Queries wait here, where they are known to be unsent. */
   #turn: Promise<WireClient | Error>;
 
-  constructor(host: string, port: number, { timeout_ms, user, password, database }: PostgresConnectionOptions) {
+  constructor(host: string, port: number, { timeout_ms, user, password, database, socket }: PostgresConnectionOptions) {
     const scram = new ScramClient(password);
     this.#timeout_ms = timeout_ms;
-    this.#socket = connect({ host, port, noDelay: true });
+    this.#socket = socket ?? connect({ host, port, noDelay: true });
     const login = WireClient.open(this.#socket, { user, database }, (request) => scram.respond(request));
     this.#turn = login.catch((error: Error) => error);
   }

@@ -1,4 +1,5 @@
 /** One client of a torture run at the Cassandra door. Like `Session` it tells the three outcomes apart, and never sends again what may be done. */
+
 import type { Prng } from '../../base/prng.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import {
@@ -14,6 +15,7 @@ import type { Endpoint } from '../../clients/redis/cluster-client.ts';
 import { ErrorCode } from '../../doors/cql/errors.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
+import type { Dialler } from './secure-sockets.ts';
 
 export type CqlLine = Line<readonly [CqlRequest], CqlReply>;
 
@@ -107,6 +109,6 @@ export class CqlSession {
 }
 
 /** As the superuser that local clusters begin with. */
-export function connectCql(host: string, port: number, timeout_ms: number): CqlLine {
-  return new CqlConnection(host, port, { timeout_ms, user: 'cassandra', password: 'cassandra' });
+export function connectCql(host: string, port: number, timeout_ms: number, dial?: Dialler): CqlLine {
+  return new CqlConnection(host, port, { timeout_ms, user: 'cassandra', password: 'cassandra', ...dial?.(host, port) });
 }

@@ -1,4 +1,5 @@
 /** One client of a torture run at the PostgreSQL door. Like `Session` it tells the three outcomes apart, and never sends again what may be done. */
+
 import type { Prng } from '../../base/prng.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import {
@@ -10,6 +11,7 @@ import type { Endpoint } from '../../clients/redis/cluster-client.ts';
 import { PostgresError } from '../../pg/server/wire-client.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
+import type { Dialler } from './secure-sockets.ts';
 
 export type PostgresLine = Line<readonly [string], PostgresReply>;
 
@@ -107,11 +109,18 @@ export class PostgresSession {
 }
 
 /** As the superuser that local clusters begin with. */
-export function connectPostgres(host: string, port: number, timeout_ms: number, database = 'postgres'): PostgresLine {
+export function connectPostgres(
+  host: string,
+  port: number,
+  timeout_ms: number,
+  database = 'postgres',
+  dial?: Dialler,
+): PostgresLine {
   return new PostgresConnection(host, port, {
     timeout_ms,
     user: 'postgres',
     password: 'postgres',
     database,
+    ...dial?.(host, port),
   });
 }

@@ -2,6 +2,7 @@
  * One client of a torture run: a process of the history, with one operation under way at a time. It goes through one door
  * and tells the three outcomes apart: done (with a reply), certainly not done, and unknown.
  */
+
 import { setTimeout } from 'node:timers/promises';
 import type { Prng } from '../../base/prng.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
@@ -9,6 +10,7 @@ import type { Endpoint } from '../../clients/redis/cluster-client.ts';
 import { RespConnection, RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
+import type { Dialler } from './secure-sockets.ts';
 
 /** Commands of Redis, and their replies. */
 export type RespLine = Line<readonly string[], RespValue>;
@@ -166,8 +168,8 @@ export class Session {
   }
 }
 
-export function connectTo(host: string, port: number, timeout_ms: number): RespLine {
-  return new RespConnection(host, port, { timeout_ms });
+export function connectTo(host: string, port: number, timeout_ms: number, dial?: Dialler): RespLine {
+  return new RespConnection(host, port, { timeout_ms, ...dial?.(host, port) });
 }
 
 /** The EXEC's reply, or the error that kept a command from being queued, which kept all of them from being executed. */

@@ -33,6 +33,7 @@ import { Recovery } from './recovery.ts';
 import type { ReportRow, TortureReport } from './report.ts';
 import { type Sabotage, sabotaged, sabotagedCql, sabotagedPostgres } from './sabotage.ts';
 import { compareIndex } from './schema-check.ts';
+import { diallerOf } from './secure-sockets.ts';
 import { keepServerLogs } from './server-logs.ts';
 import { connectTo, type RespLine, Session } from './session.ts';
 import { MOVING_DATABASE } from './sql-groups.ts';
@@ -54,6 +55,8 @@ export interface TortureOptions {
   readonly clients?: number;
   /** The SQL workloads' database moves to new groups meanwhile. Each has a reader, where there is a fourth node. */
   readonly groups?: boolean;
+  /** The nodes speak TLS with each other, and so do the workloads' clients. */
+  readonly tls?: boolean;
   /** Makes the clients lie about one thing, to see that the run finds out. */
   readonly sabotage?: Sabotage;
   /** Mounts a small disk for each node, so that disks are really filled; root only. */
@@ -120,6 +123,7 @@ export async function torture(options: TortureOptions): Promise<TortureResult> {
     const cluster = await createCluster({
       nodes: foundersOf(options.seed, nodes),
       tablets: TABLETS,
+      tls: options.tls === true,
       startTimeout_ms: START_TIMEOUT_MS,
       options: {
         'request-timeout-ms': SERVER_TIMEOUT_MS,
@@ -127,6 +131,8 @@ export async function torture(options: TortureOptions): Promise<TortureResult> {
         ...(processes > 1 && { processes }),
         // To a node in a network namespace, the clients are another machine.
         ...(network !== undefined && { auth: 'off' }),
+        // What sets up and disrupts the cluster stays plain.
+        ...(options.tls === true && { 'client-tls': 'optional' }),
         ...swarm(options.seed),
       },
       ...(logFolder === undefined ? {} : { logFolder }),
@@ -399,12 +405,14 @@ class Run {
   #session(door: Door, timeout_ms: number, prng = new Prng(this.#options.seed)): AnySession {
     const endpoints = (): { host: string; port: number }[] =>
       this.#cluster.nodes.map(({ host, ports }) => ({ host, port: portOf(door, ports) }));
+    const dial = diallerOf(this.#cluster.ca);
     if (door === 'cql') {
       return new CqlSession({
         endpoints,
         prng,
         timeout_ms,
-        connect: (host, port, patience_ms) => this.#clientCuts.connect(host, port, patience_ms, connectCql),
+        connect: (host, port, patience_ms) =>
+          this.#clientCuts.connect(host, port, patience_ms, (...to) => connectCql(...to, dial)),
         ...(this.#throughCql === undefined ? {} : { through: this.#throughCql }),
       });
     }
@@ -415,7 +423,7 @@ class Run {
         timeout_ms,
         ...(this.#options.groups === true && { database: MOVING_DATABASE }),
         connect: (host, port, patience_ms, database) =>
-          this.#clientCuts.connect(host, port, patience_ms, (...to) => connectPostgres(...to, database)),
+          this.#clientCuts.connect(host, port, patience_ms, (...to) => connectPostgres(...to, database, dial)),
         ...(this.#throughPostgres === undefined ? {} : { through: this.#throughPostgres }),
       });
     }
@@ -423,7 +431,8 @@ class Run {
       endpoints,
       prng,
       timeout_ms,
-      connect: (host, port, patience_ms) => this.#clientCuts.connect(host, port, patience_ms, connectTo),
+      connect: (host, port, patience_ms) =>
+        this.#clientCuts.connect(host, port, patience_ms, (...to) => connectTo(...to, dial)),
       ...(this.#through === undefined ? {} : { through: this.#through }),
     });
   }
