@@ -43,9 +43,12 @@ export class BatchedLink extends Link<Socket> implements Reader, Sender, Wire {
   /** Negative until the socket is connected. */
   descriptor = -1;
   parcel = NO_PARCEL;
+  turn = 0;
   readonly #poller: Poller;
-  /** In libuv's queue, past the socket's. */
+  /** What the kernel has not taken of the outbox, and libuv has now. */
   #keptBytes = 0;
+  /** Such bytes, on their way through the socket's `write`. */
+  #rest: Buffer | undefined;
   #hasEnded = false;
   #tls: TlsSession | undefined;
   /** Set during the handshake. */
@@ -59,15 +62,20 @@ export class BatchedLink extends Link<Socket> implements Reader, Sender, Wire {
     },
     _write(this: LinkedSocket, chunk: Buffer | string, encoding: BufferEncoding, done: WriteCallback): void {
       const link = this[LINK];
-      link.flush();
-      if (link.#tls === undefined) own._write.call(this, chunk, encoding, done);
-      else link.#seal([{ chunk, encoding }], done);
+      if (chunk === link.#rest) link.#queue(chunk, done);
+      else if (link.#tls !== undefined) link.#seal([{ chunk, encoding }], done);
+      else {
+        if (this.writableLength > 0) link.flush();
+        own._write.call(this, chunk, encoding, done);
+      }
     },
     _writev(this: LinkedSocket, pieces: Piece[], done: WriteCallback): void {
       const link = this[LINK];
-      link.flush();
-      if (link.#tls === undefined) own._writev.call(this, pieces, done);
-      else link.#seal(pieces, done);
+      if (link.#tls !== undefined) link.#seal(pieces, done);
+      else {
+        if (this.writableLength > 0) link.flush();
+        own._writev.call(this, pieces, done);
+      }
     },
     _final(this: LinkedSocket, done: WriteCallback): void {
       const link = this[LINK];
@@ -187,20 +195,33 @@ export class BatchedLink extends Link<Socket> implements Reader, Sender, Wire {
     this.#poller.outbox.add(this, bytes, length);
   }
 
-  flush(): void {
+  protected flush(): void {
     this.#poller.outbox.flushOne(this);
   }
 
   keep(bytes: Buffer, from: number, to: number): void {
     const { socket } = this;
     if (socket.destroyed) return;
-    this.#keptBytes += to - from;
-    own._write.call(socket, copyOf(bytes, from, to), AS_BYTES, (error) =>
+    const rest = copyOf(bytes, from, to);
+    // By way of an idle socket they count in `writableLength`, by which its owner knows that it is behind. A busy one says so already.
+    if (!this.isQueueEmpty || this.isBehind || this.#sealing !== undefined) this.#queue(rest);
+    else {
+      this.#rest = rest;
+      socket.write(rest);
+      assert(this.#rest === undefined, 'an idle socket passes a write on at once');
+    }
+  }
+
+  #queue(rest: Buffer, done?: WriteCallback): void {
+    this.#rest = undefined;
+    this.#keptBytes += rest.length;
+    own._write.call(this.socket, rest, AS_BYTES, (error) =>
       // Node may call back at once, in the middle of the outbox's work.
       process.nextTick(() => {
-        this.#keptBytes -= to - from;
-        if (error) socket.destroy(error);
+        this.#keptBytes -= rest.length;
+        if (error) this.socket.destroy(error);
         else this.#sealOn();
+        done?.(error);
       }),
     );
   }

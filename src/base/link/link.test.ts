@@ -197,6 +197,46 @@ describe.each(WAYS)('a $backend link, $kind', ({ backend, kind }) => {
     }
   });
 
+  test('counts the rest of a short send in the queue of its socket, and tells when that has left', async () => {
+    const { client, socket, link } = await connect();
+    const piece = Buffer.alloc(60_000);
+    const written = vi.fn();
+    let taken = 0;
+    for (; socket.writableLength === 0; taken += piece.length) link.writeNow(piece, written);
+    const received = allOf(client);
+    await vi.waitUntil(() => written.mock.calls.length > 0);
+    expect(socket.writableLength).toBe(0);
+    socket.destroy();
+    expect(await received).toHaveLength(taken);
+  });
+
+  test('loses nothing that it has taken at once when it is destroyed', async () => {
+    const { client, socket, link } = await connect();
+    const piece = Buffer.alloc(60_000);
+    let taken = -piece.length;
+    for (; socket.writableLength === 0; taken += piece.length) link.writeNow(piece, () => undefined);
+    socket.destroy();
+    expect((await allOf(client)).length).toBeGreaterThanOrEqual(taken);
+  });
+
+  test('serves a socket once in a turn, also when more than a batch of them are busy', async () => {
+    const ends: Ends[] = [];
+    for (let each = 0; each < 130; each += 1) ends.push(await connect());
+    let [turn, repeats, served] = [0, 0, 0];
+    for (const { client, link } of ends) {
+      let servedIn = -1;
+      link.lendTo(() => {
+        if (servedIn === turn) repeats += 1;
+        servedIn = turn;
+        if (++served < 2_000) client.write('x');
+      });
+    }
+    await nextTurn();
+    for (const { client } of ends) client.write('x');
+    for (; served < 2_000; turn += 1) await nextTurn();
+    expect(repeats).toBe(0);
+  });
+
   test.skipIf(process.platform !== 'linux')('leaves no descriptor behind', async () => {
     const useOne = async () => {
       const { client, socket, link } = await connect();

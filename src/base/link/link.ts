@@ -55,20 +55,31 @@ export abstract class Link<Stream extends Duplex = Duplex> {
     if (taken < length) this.socket.write(copyOf(bytes, taken, length));
   }
 
-  /** As `socket.write`: the bytes must not change any more. The callback is called only if they had to be queued. */
-  write(bytes: Uint8Array, whenQueuedIsWritten?: WriteCallback): boolean {
+  /** As `socket.write`: the bytes must not change any more. */
+  write(bytes: Uint8Array): boolean {
     const taken = this.#offer(bytes, bytes.length);
-    return (
-      taken === bytes.length || this.socket.write(taken === 0 ? bytes : bytes.subarray(taken), whenQueuedIsWritten)
-    );
+    return taken === bytes.length || this.socket.write(taken === 0 ? bytes : bytes.subarray(taken));
+  }
+
+  /** As `write`, without waiting for the end of the turn. The callback is called only if the socket has had to queue something. */
+  writeNow(bytes: Uint8Array, whenQueuedIsWritten: WriteCallback): void {
+    const taken = this.#offer(bytes, bytes.length);
+    this.flush();
+    if (taken < bytes.length || this.socket.writableLength > 0)
+      this.socket.write(bytes.subarray(taken), whenQueuedIsWritten);
   }
 
   /** Sends now what would wait for the end of the turn. */
-  abstract flush(): void;
+  protected abstract flush(): void;
 
   #offer(bytes: Uint8Array, length: number): number {
+    return this.isQueueEmpty ? this.take(bytes, length) : 0;
+  }
+
+  /** The socket is open for writing, and holds nothing back. */
+  protected get isQueueEmpty(): boolean {
     const { socket } = this;
-    return socket.writableLength === 0 && socket.writableCorked === 0 && socket.writable ? this.take(bytes, length) : 0;
+    return socket.writableLength === 0 && socket.writableCorked === 0 && socket.writable;
   }
 
   /** Takes as much of bytes[0, length) as can go past the socket's empty queue, and returns how much. */

@@ -2,6 +2,7 @@
  * The system calls of the batched link, on x64. `io_submit` is Linux's older way to ask for many reads or writes in one call. The
  * default profiles of Docker and containerd allow it, unlike io_uring, and on sockets that do not block it works at once.
  */
+import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { assert } from '../assert.ts';
@@ -14,7 +15,7 @@ export const BATCH_MAX = 128;
 /** A batch takes two calls, so up to here plain ones are no more. */
 const PLAIN_CALLS_MAX = 2;
 
-const Syscall = { setUp: 206, getEvents: 208, submit: 209 } as const;
+const Syscall = { setUp: 206, destroy: 207, getEvents: 208, submit: 209 } as const;
 export const Direction = { read: 0, write: 1 } as const;
 export type Direction = (typeof Direction)[keyof typeof Direction];
 
@@ -48,6 +49,10 @@ export function systemError(result: number, syscall: string): NodeJS.ErrnoExcept
 function checked(result: number, syscall: string): number {
   if (result < 0) throw systemError(-koffi().errno(), syscall);
   return result;
+}
+
+function wasInterrupted(result: number): boolean {
+  return result < 0 && koffi().errno() === constants.errno.EINTR;
 }
 
 function wordsOf({ bytes }: Area): Int32Array {
@@ -87,7 +92,12 @@ export class Epoll {
 
   /** How many can be read now, up to BATCH_MAX. */
   poll(): number {
-    return Math.max(0, this.#wait(this.descriptor, this.#ready.address, BATCH_MAX, 0));
+    const count: number = this.#wait(this.descriptor, this.#ready.address, BATCH_MAX, 0);
+    return wasInterrupted(count) ? 0 : checked(count, 'epoll_wait');
+  }
+
+  [Symbol.dispose](): void {
+    closeSync(this.descriptor);
   }
 
   readyAt(index: number): number {
@@ -118,6 +128,10 @@ export class Transfers {
       pointers.bytes.writeBigUInt64LE(BigInt(this.#blocks.address + 4 * Block.words * index), 8 * index);
       this.#blockWords[index * Block.words + Block.tag] = index;
     }
+  }
+
+  [Symbol.dispose](): void {
+    this.#syscall(Syscall.destroy, this.#context, 0, 0, 0, 0);
   }
 
   one(direction: Direction, descriptor: number, address: number, length: number): number {
@@ -164,7 +178,7 @@ export class Transfers {
     const words = this.#completionWords;
     for (let left = submitted; left > 0;) {
       const done: number = this.#syscall(Syscall.getEvents, this.#context, left, left, this.#completions.address, 0);
-      if (done < 0 && koffi().errno() === constants.errno.EINTR) continue;
+      if (wasInterrupted(done)) continue;
       left -= checked(done, 'io_getevents');
       for (let at = 0; at < done * Completion.words; at += Completion.words)
         results[words[at + Completion.tag] as number] = words[at + Completion.result] as number;

@@ -32,7 +32,7 @@ export class PortableLink extends Link {
     return protocol === null ? undefined : { protocol, cipher: socket.getCipher().name };
   }
 
-  flush(): void {}
+  protected flush(): void {}
 
   protected take(bytes: Uint8Array, length: number): number {
     if (this.#descriptor < 0) return 0;

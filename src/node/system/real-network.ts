@@ -118,11 +118,8 @@ export class SocketConnection implements Connection {
     const socket = this.#socket;
     if (socket.destroyed || socket.writableEnded || this.#isEnding) return true;
     if (bytes.length > SLICE_BYTES || this.#slices.length > 0) this.#writeInSlices(bytes);
-    else {
-      // The kernel usually takes everything inside these calls, and then `writableLength` is 0 already.
-      this.#link.write(bytes, this.#written);
-      this.#link.flush();
-    }
+    // The kernel usually takes everything inside this call, and then `writableLength` is 0 already.
+    else this.#link.writeNow(bytes, this.#written);
     if (this.bytesQueued === 0) return true;
     this.#wantsDrain = true;
     return false;
