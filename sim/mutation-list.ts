@@ -39,7 +39,7 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/storage/overlay/overlay.ts',
-        find: 'if (seen === undefined) seen = this.#frozen?.get(key, hashed);',
+        find: 'if (seen === undefined) seen = this.#frozen?.get(key);',
         replace: '',
       },
     ],
