@@ -25,6 +25,14 @@ const GATEWAY = ['test/postgres-gateway/{functions,pipelines,pooling,session-sta
 const WITH_EXTENSIONS = ['test/postgres-gateway/{as-plain,functions,session-state}.test.ts'];
 const FURNISHED = { TEST_POSTGRES_FURNISHED: '1' };
 
+/** These run a second time, with the sockets and the TLS of systems other than Linux. */
+const OVER_SOCKETS = [
+  'src/node/tls/{tls,client-authority,renewal}.test.ts',
+  'src/node/{proxy-gate,system/real-network}.test.ts',
+  'src/doors/redis/connection/connection.test.ts',
+];
+const PORTABLE = 'test/support/portable-sockets.ts';
+
 /** A slow machine needs longer than vitest's second to reach a state. */
 const expect = { poll: { timeout: 30_000 } };
 
@@ -85,6 +93,7 @@ export default defineConfig({
         },
       },
       { test: { name: 'unit-alone', include: ALONE, environment: 'node', expect, testTimeout: 120_000 } },
+      { test: { name: 'portable-sockets', include: OVER_SOCKETS, setupFiles: [PORTABLE], expect, testTimeout: 120_000 } },
       {
         test: {
           name: 'sim',

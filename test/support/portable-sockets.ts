@@ -1,0 +1,3 @@
+import { preferSockets } from '../../src/base/link/links.ts';
+
+preferSockets('portable');
