@@ -10,7 +10,8 @@ import { IS_SMOKE, record } from './all/record.ts';
 import { FOLKMOOT } from './all/result.ts';
 import { CQL_POINTS, CqlLoad, type CqlPoint, type CqlResult, READS } from './cql/load.ts';
 import { cqlTables } from './cql/report.ts';
-import type { CqlResults, CqlSide } from './cql/results.ts';
+import { type CqlResults, type CqlRow, type CqlSide, WITH_TLS } from './cql/results.ts';
+import type { Endpoint } from './load/client.ts';
 import { JvmCompilers } from './measure/jvm-compilers.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { measureWhenSteady } from './measure/steady.ts';
@@ -18,6 +19,7 @@ import { Flags } from './options.ts';
 import { CassandraCluster } from './servers/cassandra.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { FolkmootCluster } from './servers/folkmoot.ts';
+import { rootOfCommit } from './speed/subjects.ts';
 
 /** bench/dist/ is two folders below the package. */
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
@@ -41,21 +43,40 @@ const flags = Flags.parse('Measures the Cassandra door of Folkmoot beside Apache
   },
   'start-seconds': { default: '5', help: 'of each point in a pass of the warm-up' },
   only: { default: '', help: `${CQL_POINTS.join(', ')}; all when left out` },
+  tls: { default: '', help: 'points that are also measured with TLS; the nodes of each side then use it between them' },
   side: { default: '', help: 'folkmoot or cassandra; both when left out' },
   root: { default: REPOSITORY, help: 'the built package to measure' },
+  commit: { default: '', help: 'an earlier commit to measure instead' },
 });
 
-const root = flags.text('root');
+const root = flags.text('commit') === '' ? flags.text('root') : await rootOfCommit(flags.text('commit'));
 const nodeCount = flags.number('nodes');
 const points = CQL_POINTS.filter((point) => flags.list('only').length === 0 || flags.list('only').includes(point));
+const tlsPoints = points.filter((point) => flags.list('tls').includes(point));
+const hasTls = tlsPoints.length > 0;
+const runs = points.flatMap((point): Run[] => [
+  { point, row: point },
+  ...(tlsPoints.includes(point) ? [{ point, row: `${point}${WITH_TLS}` as const }] : []),
+]);
 const folder = makeWorkFolder(root, undefined);
 const clients = flags.number('clients');
 const start_s = flags.number('start-seconds');
 
+interface Run {
+  readonly point: CqlPoint;
+  readonly row: CqlRow;
+}
+
+/** The servers take both kinds of client, so Cassandra has to be warmed only once. */
+interface Loads {
+  readonly plain: CqlLoad;
+  readonly secure: CqlLoad;
+}
+
 interface Side {
   readonly name: CqlSide;
   readonly servers: { readonly pids: readonly number[]; stop(): Promise<void> };
-  readonly load: CqlLoad;
+  readonly loads: Loads;
   /** Of each point, before the first is measured. */
   readonly warmup_s: number;
 }
@@ -77,19 +98,32 @@ async function main(): Promise<void> {
   if (whyNot === undefined && wants('cassandra')) sides.push(await startCassandra());
   if (wants('folkmoot')) sides.unshift(await startFolkmoot());
   // A point's two sides follow each other, since the speed of a shared machine drifts.
-  for (const point of points) for (const side of sides) await measurePoint(point, side, results);
-  for (const { load, servers } of sides) {
-    load.close();
+  for (const run of runs) for (const side of sides) await measurePoint(run, side, results);
+  for (const { loads, servers } of sides) {
+    for (const load of Object.values(loads)) load.close();
     await servers.stop();
   }
   console.log(`\n${cqlTables(results)}`);
 }
 
 async function startFolkmoot(): Promise<Side> {
-  const servers = await FolkmootCluster.create({ root, folder: join(folder, 'folkmoot'), nodeCount });
-  const load = await CqlLoad.open(servers.cqlNodes, root);
-  await warmAllPoints(load, servers.pids);
-  return { name: 'folkmoot', servers, load, warmup_s: start_s };
+  const tls = hasTls && { hasTls, flags: ['--client-tls=optional'] };
+  const servers = await FolkmootCluster.create({ root, folder: join(folder, 'folkmoot'), nodeCount, ...tls });
+  const loads = await openLoads(servers.cqlNodes);
+  await warmAllPoints(loads, servers.pids);
+  return { name: 'folkmoot', servers, loads, warmup_s: start_s };
+}
+
+async function openLoads(nodes: readonly Endpoint[]): Promise<Loads> {
+  const plain = await CqlLoad.open(
+    nodes.map(({ host, port }) => ({ host, port })),
+    root,
+  );
+  return { plain, secure: hasTls ? await plain.by(nodes) : plain };
+}
+
+function loadOf({ point, row }: Run, { plain, secure }: Loads): CqlLoad {
+  return row === point ? plain : secure;
 }
 
 /** Its rate can stand still for a minute while the JVMs are still compiling, so the compilers are watched instead. */
@@ -99,48 +133,47 @@ async function startCassandra(): Promise<Side> {
     folder: join(folder, 'cassandra'),
     nodeCount,
     heap_mib: flags.number('heap'),
+    hasTls,
   });
   const compilers = new JvmCompilers(servers.pids);
-  const load = await CqlLoad.open(servers.nodes, root);
+  const loads = await openLoads(servers.nodes);
   for (let pass = 1; pass <= PASSES_MAX; pass++) {
-    const share = await compilers.shareDuring(() => warmAllPoints(load, servers.pids));
+    const share = await compilers.shareDuring(() => warmAllPoints(loads, servers.pids));
     console.log(`cassandra  warm-up ${pass}: the compilers took ${(100 * share).toFixed(1)} % of its CPU`);
-    if (share <= COMPILER_SHARE_MAX || IS_SMOKE) return { name: 'cassandra', servers, load, warmup_s: pass * start_s };
+    if (share <= COMPILER_SHARE_MAX || IS_SMOKE) return { name: 'cassandra', servers, loads, warmup_s: pass * start_s };
   }
   throw new Error(`Cassandra is still compiling after ${PASSES_MAX} passes`);
 }
 
-async function warmAllPoints(load: CqlLoad, pids: readonly number[]): Promise<void> {
-  for (const point of points) await load.measure(point, pids, { clients, warmup_ms: start_s * 1_000, window_ms: 1 });
+async function warmAllPoints(loads: Loads, pids: readonly number[]): Promise<void> {
+  for (const run of runs)
+    await loadOf(run, loads).measure(run.point, pids, { clients, warmup_ms: start_s * 1_000, window_ms: 1 });
 }
 
-async function measurePoint(point: CqlPoint, side: Side, { rounds, warmup_s }: CqlResults): Promise<void> {
-  const { name, servers, load } = side;
+async function measurePoint(run: Run, side: Side, { rounds, warmup_s }: CqlResults): Promise<void> {
+  const { point, row } = run;
+  const { name, servers } = side;
+  const load = loadOf(run, side.loads);
   const isLonger = name === 'folkmoot' && flags.text('flush-seconds') !== '';
   const window_s = READS.includes(point)
     ? flags.number('seconds') / 2
     : flags.number(isLonger ? 'flush-seconds' : 'seconds');
   const steady = await measureWhenSteady(flags.number('rounds'), async () => {
     const result = await load.measure(point, servers.pids, { clients, warmup_ms: 0, window_ms: window_s * 1_000 });
-    console.log(`${name.padEnd(10)} ${point.padEnd(7)} ${windowText(result)}`);
+    console.log(`${name.padEnd(10)} ${row.padEnd(16)} ${windowText(result)}`);
     return result;
   });
-  rounds[name][point] = steady.rounds;
+  rounds[name][row] = steady.rounds;
   // The figures that `all` publishes have no column for errors, so a point with errors is withheld and fails the run.
   if (steady.rounds.every(({ errors }) => errors === 0)) {
     const column = name === 'folkmoot' ? FOLKMOOT : 'Cassandra';
-    record(
-      point,
-      column,
-      steady.rounds.map(({ opsPerSecond }) => opsPerSecond),
-    );
-    record(
-      `${point}, p99`,
-      column,
-      steady.rounds.map(({ p99_us }) => p99_us / 1_000),
-    );
+    const recordAs = (suffix: string, of: (result: CqlResult) => number): void =>
+      record(row + suffix, column, steady.rounds.map(of));
+    recordAs('', ({ opsPerSecond }) => opsPerSecond);
+    recordAs(', p99', ({ p99_us }) => p99_us / 1_000);
+    recordAs(', CPU', ({ serverCpu_us }) => serverCpu_us);
   }
-  warmup_s[name][point] = side.warmup_s + steady.warmupWindows * window_s;
+  warmup_s[name][row] = side.warmup_s + steady.warmupWindows * window_s;
 }
 
 function windowText({ opsPerSecond, p99_us, serverCpu_us, errors, errorSample }: CqlResult): string {

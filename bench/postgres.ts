@@ -8,13 +8,16 @@ import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { type Address, PostgresServers, type Way } from './servers/postgres.ts';
+import { rootOfCommit } from './speed/subjects.ts';
 import { SqlCluster } from './sql/cluster.ts';
-import { type Load, measure, runClient } from './sql/pgbench.ts';
+import { checkTls, type Load, measure, runClient } from './sql/pgbench.ts';
 import { PEER, type Series, tableText } from './sql/report.ts';
 
 /** bench/dist/ is two folders below the package. */
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
-const PARTS = ['reads', 'full-pool', 'mixed', 'tpc-b', 'capped', 'extensions'];
+const BESIDE_PEER = ['reads', 'full-pool', 'mixed', 'tpc-b'];
+const WITHOUT_TLS = [...BESIDE_PEER, 'capped', 'extensions'];
+const PARTS = ['tls', ...WITHOUT_TLS];
 /** Three times the connections of a pool. */
 const CROWD = 60;
 const WRITES_PER_S = 100;
@@ -30,6 +33,7 @@ const flags = Flags.parse(
     data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
     root: { default: REPOSITORY, help: 'the built package to measure' },
     before: { default: '', help: 'another built package, which is measured beside this one' },
+    commit: { default: '', help: 'an earlier commit, which is built and measured beside this one' },
   },
   PARTS,
 );
@@ -51,34 +55,59 @@ const wants = (part: string): boolean => flags.words.length === 0 || flags.words
 
 async function main(): Promise<void> {
   endServersWithThisProcess(() => rmSync(folder, { recursive: true, force: true }));
-  for (const build of [root, ...flags.list('before')]) {
-    const cluster = await SqlCluster.start(build, join(folder, `cluster${clusters.length}`));
-    clusters.push(cluster);
-    await fill(cluster.writer, 'plain');
-  }
-  if (PARTS.slice(0, 4).some(wants)) await besidePeer();
+  const builds = [root, ...flags.list('before'), ...(await Promise.all(flags.list('commit').map(rootOfCommit)))];
+  const needsPeer = ['tls', ...BESIDE_PEER].some(wants);
+  if (needsPeer) await peer.startPrimary();
+  const way = needsPeer ? await peer.pgbouncer() : undefined;
+  if (way !== undefined) await fill(way.writer, 'plain');
+  // First, while the peer has no standbys.
+  if (wants('tls')) await withTls(builds);
+  if (WITHOUT_TLS.some(wants)) await startClusters(builds, false);
+  if (way !== undefined) await besidePeer([PEER, way]);
+  await peer.stop();
   if (wants('capped')) await capped(clusters[0] as SqlCluster);
   if (wants('extensions')) await withExtensions(clusters[0] as SqlCluster);
 }
 
-async function besidePeer(): Promise<void> {
-  await peer.startPrimary();
-  const way = await peer.pgbouncer();
-  const first: Row = [PEER, way];
-  await fill(way.writer, 'plain');
-  const rows = (title: string, port: 'postgres' | 'postgresRead', node: number): Row[] =>
-    clusters.map((cluster, at) => [at === 0 ? title : `${title}, other build`, cluster.way(port, node)]);
-  const own = rows("the primary's node", 'postgres', 0);
-  const other = rows('another node', 'postgres', 1);
-  const readPort = rows("read port, a standby's node", 'postgresRead', 1);
-  const farReadPort = rows("read port, the primary's node", 'postgresRead', 0);
+async function startClusters(builds: readonly string[], hasTls: boolean): Promise<void> {
+  for (const [at, build] of builds.entries()) {
+    const cluster = await SqlCluster.start(build, join(folder, `${hasTls ? 'tls' : 'cluster'}${at}`), hasTls);
+    clusters.push(cluster);
+    await fill(cluster.writer, 'plain');
+  }
+}
+
+async function closeClusters(): Promise<void> {
+  await Promise.all(clusters.splice(0).map((cluster) => cluster.close()));
+}
+
+function rowsAt(title: string, port: 'postgres' | 'postgresRead', node: number): Row[] {
+  return clusters.map((cluster, at) => [at === 0 ? title : `${title}, other build`, cluster.way(port, node)]);
+}
+
+async function withTls(builds: readonly string[]): Promise<void> {
+  await startClusters(builds, true);
+  const rows: Row[] = [
+    [PEER, await peer.pgbouncer(true)],
+    ...rowsAt("the primary's node", 'postgres', 0),
+    ...rowsAt('another node', 'postgres', 1),
+  ];
+  for (const [, { addresses }] of rows) await Promise.all(addresses.map(checkTls));
+  await compare('Reads with TLS', READS, rows);
+  await closeClusters();
+}
+
+async function besidePeer(first: Row): Promise<void> {
+  const own = rowsAt("the primary's node", 'postgres', 0);
+  const other = rowsAt('another node', 'postgres', 1);
+  const readPort = rowsAt("read port, a standby's node", 'postgresRead', 1);
+  const farReadPort = rowsAt("read port, the primary's node", 'postgresRead', 0);
   if (wants('reads')) await compare('Reads', READS, [first, ...own, ...other, ...readPort, ...farReadPort]);
   if (wants('full-pool')) await compare(`Reads, ${CROWD} clients`, { ...READS, clients: CROWD }, [first, ...own]);
   if (wants('mixed') || wants('tpc-b')) await peer.startStandbys();
   if (wants('mixed'))
     await compare(`Reads beside ${WRITES_PER_S} commits/s`, { ...READS, writes: WRITES_PER_S }, [first, ...readPort]);
   if (wants('tpc-b')) await compare('TPC-B', { ...READS, args: [] }, [first, ...own, ...other]);
-  await peer.stop();
 }
 
 async function capped(cluster: SqlCluster): Promise<void> {
@@ -143,7 +172,7 @@ async function compare(title: string, load: Load, rows: readonly Row[]): Promise
 }
 
 main()
-  .finally(() => Promise.all(clusters.map((cluster) => cluster.close())))
+  .finally(closeClusters)
   .then(
     () => process.exit(0),
     (error: unknown) => {

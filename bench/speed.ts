@@ -8,14 +8,21 @@ import { makeWorkFolder } from './measure/machine.ts';
 import { memoryOf } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
-import { rowText } from './speed/report.ts';
+import { recordRow, rowText } from './speed/report.ts';
 import { GROUPS, type Row } from './speed/rows.ts';
-import { type Subject, startCommit, startRedis, startRedisPrimary, startTree } from './speed/subjects.ts';
+import {
+  type Subject,
+  startCommit,
+  startFolkmoot,
+  startRedis,
+  startRedisPrimary,
+  startTree,
+  THREE_NODES,
+} from './speed/subjects.ts';
 import { measureRow, type Settings } from './speed/turns.ts';
 import { sum } from './statistics.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const COPIES = 3;
 const groups = Object.entries(GROUPS);
 const namesOf = (rows: readonly Row[]): string[] => rows.map(({ name }) => name);
 
@@ -55,10 +62,15 @@ const usesRedis = (row: Row): boolean => row.runsOnRedis && !flags.isOn('no-redi
 
 function startSubjects(row: Row, data: string): Promise<Subject[]> {
   const commit = flags.text('commit');
+  const { layout = THREE_NODES } = row;
+  const isCluster = layout.nodeCount > 1;
+  const plain = { root: ROOT, folder: join(data, 'plain') };
   return Promise.all([
-    startTree(ROOT, join(data, 'tree'), flags.text('profile')),
-    ...(commit === 'none' ? [] : [startCommit(commit, join(data, 'commit'))]),
-    ...(usesRedis(row) ? [startRedis(join(data, 'redis')), startRedisPrimary(join(data, 'primary'))] : []),
+    startTree(ROOT, join(data, 'tree'), flags.text('profile'), layout),
+    ...(isCluster && layout.hasTls ? [startFolkmoot('plain', 'tree without TLS', plain)] : []),
+    ...(commit === 'none' ? [] : [startCommit(commit, join(data, 'commit'), layout)]),
+    ...(usesRedis(row) && isCluster ? [startRedis(join(data, 'redis'), layout)] : []),
+    ...(usesRedis(row) && !(isCluster && layout.hasTls) ? [startRedisPrimary(join(data, 'primary'), layout)] : []),
   ]);
 }
 
@@ -75,14 +87,10 @@ for (const [group, rows] of groups) {
     try {
       const result = await measureRow(row, subjects, settingsOf(row));
       console.log(rowText(result));
-      for (const { name, turns } of result.series)
-        record(
-          row.name,
-          name,
-          turns.map(({ rate }) => rate),
-        );
+      recordRow(result);
+      const copies = (row.layout ?? THREE_NODES).nodeCount;
       for (const { name, pids } of subjects)
-        record(`${row.name}, MB`, name, [sum(pids.map((pid) => memoryOf(pid).rss_bytes)) / COPIES / 1e6]);
+        record(`${row.name}, MB`, name, [sum(pids.map((pid) => memoryOf(pid).rss_bytes)) / copies / 1e6]);
     } catch (error) {
       console.error(`${row.name} FAILED: ${error instanceof Error ? error.message : error}`);
       process.exitCode = 1;

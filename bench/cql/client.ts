@@ -2,8 +2,9 @@
  * A client of the native protocol (version 4) that costs as little as it can: every statement prepared, values encoded by whoever
  * sends, answers looked at only as far as it takes to know that they are no errors. It serves both sides of the comparison alike.
  */
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { Endpoint } from '../load/client.ts';
+import { dial } from '../load/dial.ts';
 
 const VERSION = 4;
 const HEADER_BYTES = 9;
@@ -28,12 +29,9 @@ export class BenchClient {
     socket.on('close', () => this.#end('the connection was closed'));
   }
 
-  static async connect({ host, port }: Endpoint): Promise<BenchClient> {
-    const socket = connect({ host, port, noDelay: true });
-    await new Promise<void>((resolve, reject) => {
-      socket.once('connect', resolve);
-      socket.once('error', reject);
-    });
+  static async connect(endpoint: Endpoint): Promise<BenchClient> {
+    const { socket, opened } = dial(endpoint);
+    await opened;
     const client = new BenchClient(socket);
     await client.#ask(Opcode.startup, Buffer.concat([short(1), string('CQL_VERSION'), string('3.0.0')]));
     return client;

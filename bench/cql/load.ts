@@ -56,13 +56,19 @@ interface Key {
   readonly node: number;
 }
 
+function connectAll(nodes: readonly Endpoint[]): Promise<Connections> {
+  return Promise.all(
+    nodes.map((node) => Promise.all(Array.from({ length: CONNECTIONS_PER_NODE }, () => BenchClient.connect(node)))),
+  );
+}
+
 export class CqlLoad {
   readonly #connections: Connections;
   readonly #ids: Ids;
   readonly #ring: Ring;
   /** Keys that exist, with the node of each. */
   readonly #keys: readonly Key[];
-  #fresh = 0;
+  #fresh = { count: 0 };
 
   private constructor(connections: Connections, ids: Ids, ring: Ring, keyCount: number) {
     this.#connections = connections;
@@ -81,9 +87,7 @@ export class CqlLoad {
     keyCount = KEYS,
     points: readonly CqlPoint[] = CQL_POINTS,
   ): Promise<CqlLoad> {
-    const connections = await Promise.all(
-      nodes.map((node) => Promise.all(Array.from({ length: CONNECTIONS_PER_NODE }, () => BenchClient.connect(node)))),
-    );
+    const connections = await connectAll(nodes);
     const firsts = connections.map(([first]) => first as BenchClient);
     const [one] = firsts;
     if (one === undefined) throw new Error('there is no node');
@@ -124,6 +128,13 @@ export class CqlLoad {
       await load.#fill(`INSERT INTO ${KEYSPACE}.found (k, other, v) VALUES (?, ?, ?)`, (key) => [key, key, TEXT]);
     // Again: a Cassandra node forgets the statements of a table when it hears of its index.
     for (const client of firsts) for (const text of Object.values(texts)) await client.prepare(text);
+    return load;
+  }
+
+  /** The same tables and statements, by further connections to the same nodes. */
+  async by(nodes: readonly Endpoint[]): Promise<CqlLoad> {
+    const load = new CqlLoad(await connectAll(nodes), this.#ids, this.#ring, this.#keys.length);
+    load.#fresh = this.#fresh;
     return load;
   }
 
@@ -209,8 +220,8 @@ export class CqlLoad {
   #send(point: CqlPoint, answered: Answered): void {
     const id = this.#ids[point];
     if (point === 'lwt') {
-      this.#fresh += 1;
-      const key = `fresh${this.#fresh}`;
+      this.#fresh.count += 1;
+      const key = `fresh${this.#fresh.count}`;
       this.#connection(this.#ring.nodeOf(key)).execute(id, [textValue(key), TEXT], answered);
       return;
     }

@@ -1,19 +1,25 @@
 /** The tables for people, made of nothing but the result. */
-import { type Spread, spreadOf } from '../statistics.ts';
+import { ratiosOf, type Spread, spreadOf } from '../statistics.ts';
 import { CQL_POINTS, type CqlResult, WHAT } from './load.ts';
-import type { CqlResults } from './results.ts';
+import { type CqlResults, type CqlRow, WITH_TLS } from './results.ts';
 
 export function cqlTables({ machine, nodes, clients, seconds, rounds, warmup_s }: CqlResults): string {
-  const measured = CQL_POINTS.filter((point) => (rounds.folkmoot[point] ?? rounds.cassandra[point]) !== undefined);
+  const titles = new Map(
+    CQL_POINTS.flatMap((point): [CqlRow, string][] => [
+      [point, WHAT[point]],
+      [`${point}${WITH_TLS}`, WHAT[point] + WITH_TLS],
+    ]),
+  );
+  const measured = [...titles.keys()].filter((row) => (rounds.folkmoot[row] ?? rounds.cassandra[row]) !== undefined);
   const rows = measured.map((point) => {
     const ours = rounds.folkmoot[point] ?? [];
     const theirs = rounds.cassandra[point] ?? [];
     const rate = ({ opsPerSecond }: CqlResult): number => opsPerSecond;
-    const ratios = ours.slice(0, theirs.length).map((result, index) => rate(result) / rate(theirs[index] as CqlResult));
+    const ratio = (of: (result: CqlResult) => number): string => spreadText(ratiosOf(ours.map(of), theirs.map(of)), 2);
     const cpu = (results: readonly CqlResult[]): string =>
       medianText(
         results.map((result) => result.serverCpu_us),
-        0,
+        1,
       );
     const p99 = (results: readonly CqlResult[]): string =>
       medianText(
@@ -21,12 +27,13 @@ export function cqlTables({ machine, nodes, clients, seconds, rounds, warmup_s }
         1,
       );
     return [
-      WHAT[point],
-      spreadText(ratios, 1),
+      titles.get(point),
+      ratio(rate),
       spreadText(ours.map(rate), 0),
       spreadText(theirs.map(rate), 0),
       `${p99(ours)} / ${p99(theirs)}`,
       `${cpu(ours)} / ${cpu(theirs)}`,
+      ratio(({ serverCpu_us }) => serverCpu_us),
       `${medianText(
         ours.map((result) => result.clientCpu_us),
         0,
@@ -43,8 +50,8 @@ export function cqlTables({ machine, nodes, clients, seconds, rounds, warmup_s }
   const count = Math.max(...measured.map((point) => rounds.folkmoot[point]?.length ?? 0), 0);
   return `Measured on ${machine.date}, commit ${machine.commit}, Node.js ${machine.node}, ${nodes} ${nodes === 1 ? 'node' : 'nodes'} each, ${clients} statements under way, ${count} rounds of ${seconds} s (half of that for reads), ${errors} errors.
 
-| operation | ratio | Folkmoot ops/s | Cassandra ops/s | 99 % in ms, F / C | server CPU us/op, F / C | load CPU us/op, F / C | warm-up in s, F / C |
-|---|---|---|---|---|---|---|---|
+| operation | ratio | Folkmoot ops/s | Cassandra ops/s | 99 % in ms, F / C | server CPU us/op, F / C | ratio of CPU | load CPU us/op, F / C | warm-up in s, F / C |
+|---|---|---|---|---|---|---|---|---|
 ${rows.map((row) => `| ${row} |`).join('\n')}
 `;
 }

@@ -63,7 +63,7 @@ class Pipeline {
   #done: (error: string | undefined) => void = () => undefined;
 
   constructor(host: string, port: number) {
-    this.connection = new LoadConnection(host, port, this);
+    this.connection = new LoadConnection({ host, port }, this);
   }
 
   /** Resolves with the first error, when all are answered. */

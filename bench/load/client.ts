@@ -3,7 +3,7 @@
  * batch goes to one node (real clients pipeline to one node, or split and wait for the slowest; the first is kinder to
  * every server, a single Redis included), which is that of a key chosen at random out of all keys.
  */
-import { LoadConnection } from './connection.ts';
+import { LoadConnection, type LoadKind } from './connection.ts';
 import type { Histogram } from './histogram.ts';
 import type { KeySpace } from './keys.ts';
 import { RequestBatch, type RequestShape } from './requests.ts';
@@ -19,6 +19,8 @@ const SCORES = 1_000_000_000;
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
+  /** With TLS: the folder `client` of `folkmoot cert`. */
+  readonly certificates?: string | undefined;
 }
 
 /** What all clients of a process count together. */
@@ -36,6 +38,7 @@ export interface Tally {
 }
 
 export interface ClientSetup {
+  readonly kind?: LoadKind | undefined;
   readonly shape: RequestShape;
   readonly otherShape?: RequestShape;
   /** Called after each batch. Without it, the next one is sent at once. */
@@ -70,7 +73,7 @@ export class LoadClient {
 
   constructor(setup: ClientSetup) {
     this.#setup = setup;
-    this.#connections = setup.nodes.map(({ host, port }) => new LoadConnection(host, port, this));
+    this.#connections = setup.nodes.map((node) => new LoadConnection(node, this, setup.kind));
     const { shape } = setup;
     this.#batch = new RequestBatch(shape, setup.pipeline);
     this.#single = new RequestBatch(shape, 1);
@@ -218,10 +221,13 @@ export class LoadClient {
     return this.#hotSlot === undefined ? keys.nodeOf(key) : keys.nodeOfSlot(this.#hotSlot);
   }
 
-  #put(index: number, key: number, member = this.#below(this.#setup.shape.members), score = this.#below(SCORES)): void {
-    this.#current.setKey(index, key);
-    this.#current.setMember(index, member, score);
-    this.#current.setDocument(index);
+  #put(index: number, key: number, member?: number, score?: number): void {
+    const batch = this.#current;
+    batch.setKey(index, key);
+    if (batch.variesBeyondKey) {
+      batch.setMember(index, member ?? this.#below(this.#setup.shape.members), score ?? this.#below(SCORES));
+      batch.setDocument(index);
+    }
     this.#keys[index] = key;
   }
 
@@ -232,6 +238,7 @@ export class LoadClient {
     x ^= x >>> 17;
     x ^= x << 5;
     this.#random = x;
-    return (x >>> 0) % bound;
+    // A remainder of 32 unsigned bits would be taken in floating point, which is far slower.
+    return Math.floor((x >>> 0) * 2 ** -32 * bound);
   }
 }

@@ -1,9 +1,13 @@
 /**
  * One connection of the load client. It finds where replies begin and end and hands out the place of each one; it builds
- * no objects for them. All connections of a process read into one buffer: libuv fills it and calls back before it reads
- * from another socket.
+ * no objects for them. On Node's sockets, all connections of a process read into one buffer: libuv fills it and calls back
+ * before it reads from another socket.
  */
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import type { Link } from '#built/base/link/link';
+import { linkOf } from '#built/base/link/links';
+import type { Endpoint } from './client.ts';
+import { dial, dialLinked } from './dial.ts';
 
 const CR = 13;
 const DOLLAR = 36;
@@ -14,6 +18,9 @@ const LARGE_BYTES = 64 * 1024;
 
 const shared = Buffer.allocUnsafeSlow(256 * 1024);
 
+/** `cheap` uses the product's link. `node` uses Node's own sockets, which cost about as much as a fast server and so hide its cost. */
+export type LoadKind = 'cheap' | 'node';
+
 export interface ReplyTarget {
   /** A reply begins at `start` (its type byte) and ends before `end`. Valid during the call only. */
   onReply(bytes: Buffer, start: number, end: number): void;
@@ -22,37 +29,40 @@ export interface ReplyTarget {
 
 export class LoadConnection {
   readonly #socket: Socket;
+  readonly #link: Link | undefined;
   readonly #target: ReplyTarget;
   /** The beginning of a reply whose end has not arrived. */
   #rest: Buffer | undefined;
   /** Bytes of a large reply that have not arrived, and its first line. */
   #missing = 0;
   #head = Buffer.alloc(0);
-  readonly opened: Promise<void>;
+  readonly opened: Promise<unknown>;
 
-  constructor(host: string, port: number, target: ReplyTarget) {
+  constructor(endpoint: Endpoint, target: ReplyTarget, kind: LoadKind = 'node') {
     this.#target = target;
     const onread = {
       buffer: shared,
       callback: (count: number, bytes: Uint8Array): boolean => {
         // Node hands back the very buffer it was given.
-        this.#read(bytes as Buffer, count);
+        this.#read(bytes as Buffer, 0, count);
         return true;
       },
     };
-    const socket = connect({ host, port, noDelay: true, onread });
+    const { socket, opened } = kind === 'cheap' ? dialLinked(endpoint) : dial(endpoint, { onread });
     this.#socket = socket;
-    this.opened = new Promise((resolve, reject) => {
-      socket.once('connect', resolve);
-      socket.once('error', reject);
-    });
+    this.opened = opened;
+    // Not every caller waits for it, and `onLost` tells those.
+    opened.catch(() => undefined);
+    this.#link = kind === 'cheap' ? linkOf(socket) : undefined;
+    this.#link?.lendTo((bytes, from, to) => this.#read(bytes, from, to));
     socket.on('error', (error) => target.onLost(error.message));
     socket.on('close', () => target.onLost('closed'));
   }
 
   /** `bytes` belong to the connection until all replies are there. */
   send(bytes: Buffer): void {
-    this.#socket.write(bytes);
+    if (this.#link === undefined) this.#socket.write(bytes);
+    else this.#link.send(bytes, bytes.length);
   }
 
   close(): void {
@@ -61,21 +71,16 @@ export class LoadConnection {
     this.#socket.destroy();
   }
 
-  #read(bytes: Buffer, count: number): void {
-    if (this.#missing > 0) {
-      const used = this.#skip(count);
-      if (used < count) this.#read(bytes.subarray(used, count), count - used);
-      return;
-    }
+  #read(bytes: Buffer, from: number, to: number): void {
+    const start = this.#missing > 0 ? from + this.#skip(to - from) : from;
     if (this.#rest === undefined) {
-      const used = this.#parse(bytes, count);
-      if (used < count) this.#keep(bytes.subarray(used, count));
+      const end = this.#parse(bytes, start, to);
+      if (end < to) this.#keep(bytes.subarray(end, to));
       return;
     }
-    const joined = Buffer.concat([this.#rest, bytes.subarray(0, count)]);
+    const joined = Buffer.concat([this.#rest, bytes.subarray(start, to)]);
     this.#rest = undefined;
-    const used = this.#parse(joined, joined.length);
-    if (used < joined.length) this.#keep(joined.subarray(used));
+    this.#read(joined, 0, joined.length);
   }
 
   /** The beginning of a reply: kept, or, for a large value, counted, since nobody looks into it. */
@@ -99,11 +104,11 @@ export class LoadConnection {
     return used;
   }
 
-  /** Answers how many bytes belong to complete replies. */
-  #parse(bytes: Buffer, count: number): number {
-    let start = 0;
-    while (start < count) {
-      const end = replyEnd(bytes, start, count);
+  /** Answers where the complete replies end. */
+  #parse(bytes: Buffer, from: number, to: number): number {
+    let start = from;
+    while (start < to) {
+      const end = replyEnd(bytes, start, to);
       if (end < 0) return start;
       this.#target.onReply(bytes, start, end);
       start = end;

@@ -7,13 +7,20 @@ import { SLOT_COUNT, type SlotRange, slotOfBytes } from './slots.ts';
 export const KEY_BYTES = 16;
 export const DIGITS = 12;
 const PREFIX = 'key:';
+const FOUR_DIGITS = Int32Array.from({ length: 10_000 }, (_, value) =>
+  Buffer.from(String(value).padStart(4, '0')).readInt32LE(),
+);
 
-/** Writes the digits of key number `key` so that they end before `end`. */
+/** Writes the digits of key number `key`, which is below 2^31, so that they end before `end`. */
 export function writeDigits(buffer: Uint8Array, end: number, key: number): void {
-  let rest = key;
-  for (let at = end - 1; at >= end - DIGITS; at--) {
-    const next = (rest / 10) | 0;
-    buffer[at] = 48 + rest - next * 10;
+  let rest = key | 0;
+  for (let at = end - 4; at >= end - DIGITS; at -= 4) {
+    const next = (rest / 10_000) | 0;
+    const digits = FOUR_DIGITS[rest - next * 10_000] as number;
+    buffer[at] = digits;
+    buffer[at + 1] = digits >> 8;
+    buffer[at + 2] = digits >> 16;
+    buffer[at + 3] = digits >> 24;
     rest = next;
   }
 }

@@ -1,10 +1,13 @@
 /** What the driver tells its load processes, and what they tell it. Plain JSON, over the channel of `fork`. */
 import type { Endpoint } from './client.ts';
+import type { LoadKind } from './connection.ts';
 import type { HistogramJson } from './histogram.ts';
 import type { RequestShape } from './requests.ts';
 import type { SlotRange } from './slots.ts';
 
 export interface LoadPlan {
+  /** `node` when left out. */
+  readonly kind?: LoadKind | undefined;
   readonly shape: RequestShape;
   /** Takes the place of `shape` in half of the batches. */
   readonly otherShape?: RequestShape;

@@ -36,6 +36,7 @@ export class RequestBatch {
   /** Replies that the batch is answered with. */
   readonly replies: number;
   readonly expects: number;
+  readonly variesBeyondKey: boolean;
   readonly #keyEnds: readonly (readonly number[])[];
   readonly #memberEnds: readonly (readonly number[])[];
   readonly #scoreEnds: readonly (readonly number[])[];
@@ -51,6 +52,7 @@ export class RequestBatch {
     const keys = endsOf(command, KEY);
     const members = endsOf(command, MEMBER);
     const scores = endsOf(command, SCORE);
+    this.variesBeyondKey = [MEMBER, SCORE, DOCUMENT].some((marker) => command.includes(marker));
     const shifted = (ends: readonly number[], index: number): number[] =>
       ends.map((end) => end + index * command.length);
     this.#keyEnds = Array.from({ length: operations }, (_, index) => shifted(keys, index));

@@ -3,6 +3,7 @@
  * point inherits another one's heap or connections.
  */
 
+import { socketObstacle } from '#built/base/link/links';
 import { LoadClient, type Tally } from './client.ts';
 import { Histogram } from './histogram.ts';
 import { KeySpace } from './keys.ts';
@@ -54,6 +55,9 @@ class LoadProcess {
   }
 
   async #open(plan: LoadPlan): Promise<void> {
+    const obstacle = plan.kind === 'cheap' ? socketObstacle() : undefined;
+    if (obstacle !== undefined)
+      console.warn(`The load is not cheap here, since it has no batched sockets: ${obstacle}`);
     const keys = new KeySpace(plan.keyCount, plan.nodes.length, plan.slots);
     // A fill goes through the lists as they were.
     if (!plan.fill) setInterval(() => keys.refresh(), 500).unref();

@@ -1,5 +1,6 @@
 /** The points of load, and one measurement of one of them. */
 
+import type { LoadKind } from '../load/connection.ts';
 import type { LoadPlan } from '../load/plan.ts';
 import { KEY, type RequestShape, valueText } from '../load/requests.ts';
 import { fillKeys, type LoadResult, runLoad } from '../load/run.ts';
@@ -16,6 +17,7 @@ export interface Point {
   readonly isWrite: boolean;
   readonly clients: number;
   readonly pipeline: number;
+  readonly load?: LoadKind;
   /** Instead of the keys of the run. */
   readonly keyCount?: number;
   /** The same command for redis-benchmark, without the key. */
@@ -120,6 +122,7 @@ export type Routes = Pick<Deployment, 'nodes' | 'slots' | 'waitReplicas'>;
 
 export async function planFor(target: Routes, point: Point, keyCount: number): Promise<LoadPlan> {
   return {
+    kind: point.load,
     shape: { ...point.shape, waitReplicas: point.isWrite ? target.waitReplicas : 0 },
     clients: point.clients,
     pipeline: point.pipeline,

@@ -1,9 +1,12 @@
 /** Questions to a Redis port, for everything except the load generator: topologies, states and configuration. */
 import { RespConnection, RespError, type RespValue } from '#built/clients/redis/resp-connection';
 import type { Endpoint } from '../load/client.ts';
+import { dial } from '../load/dial.ts';
 
-export function connectRedis({ host, port }: Endpoint, timeout_ms = 5_000): RespConnection {
-  return new RespConnection(host, port, { timeout_ms, encoding: 'latin1' });
+export function connectRedis(endpoint: Endpoint, timeout_ms = 5_000): RespConnection {
+  const { socket, opened } = dial(endpoint);
+  opened.catch((error: Error) => socket.destroy(error));
+  return new RespConnection(endpoint.host, endpoint.port, { socket, timeout_ms, encoding: 'latin1' });
 }
 
 /** For commands that must not fail. */

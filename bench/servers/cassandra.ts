@@ -2,11 +2,13 @@
  * Apache Cassandra nodes, one JVM each and children of this process. Needs a folder with the jars of `cassandra-all` and what it depends on
  * (`mvn dependency:copy-dependencies`) in `lib/`, and Java 17.
  */
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { answers } from '../cql/client.ts';
 import type { Endpoint } from '../load/client.ts';
+import { TLS_SUITE, TLS_VERSION } from '../load/dial.ts';
 import { freePorts, loopbackHosts } from './addresses.ts';
+import { Certificates } from './certificates.ts';
 import { ServerProcess } from './child.ts';
 import { waitUntil } from './deployment.ts';
 
@@ -16,6 +18,8 @@ export interface CassandraSetup {
   readonly folder: string;
   readonly nodeCount: number;
   readonly heap_mib: number;
+  /** Between the nodes, and for the clients that want it. */
+  readonly hasTls: boolean;
 }
 
 const READY_TIMEOUT_MS = 180_000;
@@ -60,12 +64,14 @@ export class CassandraCluster {
   readonly nodes: readonly Endpoint[];
   readonly #setup: CassandraSetup;
   readonly #storagePort: number;
+  readonly #certificates: Certificates | undefined;
   readonly #processes: ServerProcess[] = [];
 
   private constructor(setup: CassandraSetup, hosts: readonly string[], port: number) {
     this.#setup = setup;
     this.#storagePort = port + 1;
-    this.nodes = hosts.map((host) => ({ host, port }));
+    this.#certificates = setup.hasTls ? new Certificates(setup.folder, hosts) : undefined;
+    this.nodes = hosts.map((host) => ({ host, port, certificates: this.#certificates?.client }));
   }
 
   /** Why there is none, in words for who runs the bench; undefined when it can be started. */
@@ -126,7 +132,7 @@ export class CassandraCluster {
     const endpoint = this.nodes[index] as Endpoint;
     await waitUntil(`Cassandra node ${index + 1}`, READY_TIMEOUT_MS, async () => {
       if (!process.running) throw new Error(`Cassandra has ended:\n${process.log}`);
-      return answers(endpoint);
+      return answers({ ...endpoint, certificates: undefined });
     });
   }
 
@@ -166,8 +172,30 @@ start_native_transport: true
 endpoint_snitch: SimpleSnitch
 auto_snapshot: false
 materialized_views_enabled: true
-`;
+${this.#certificates === undefined ? '' : encryptionOptions(this.#certificates, host, data)}`;
   }
+}
+
+/** Netty encrypts by BoringSSL, which is among the jars. */
+function encryptionOptions(certificates: Certificates, host: string, data: string): string {
+  const { key, certificate } = certificates.of(host);
+  const keystore = join(data, 'keystore.pem');
+  writeFileSync(keystore, Buffer.concat([readFileSync(key), readFileSync(certificate)]), { mode: 0o600 });
+  const common = `  ssl_context_factory:
+    class_name: org.apache.cassandra.security.PEMBasedSslContextFactory
+  keystore: ${keystore}
+  truststore: ${certificates.ca}
+  accepted_protocols: [${TLS_VERSION}]
+  cipher_suites: [${TLS_SUITE}]`;
+  return `client_encryption_options:
+  enabled: true
+  optional: true
+${common}
+server_encryption_options:
+  internode_encryption: all
+  require_client_auth: true
+${common}
+`;
 }
 
 const LOGBACK = `<configuration>

@@ -1,11 +1,16 @@
 /** Folkmoot nodes, started by the command that users start them with, one process each and children of this one. */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
+import http from 'node:http';
+import https from 'node:https';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import type { Endpoint } from '../load/client.ts';
 import { pause } from '../load/run.ts';
 import type { SlotRange } from '../load/slots.ts';
 import { freePorts, loopbackHosts } from './addresses.ts';
+import { Certificates } from './certificates.ts';
 import { ServerProcess } from './child.ts';
 import { type Deployment, slotsOf, waitUntil } from './deployment.ts';
 
@@ -17,6 +22,8 @@ const FLUSH_TIMEOUT_MS = 120_000;
 /** An idle node has a few records of its own. */
 const FLUSHED_CELLS_MAX = 1_000;
 const REDIS_PORTS_AFTER_PEER = 32;
+/** As `folkmoot up` chooses for a cluster on one machine. */
+const TABLETS = 12;
 
 export interface FolkmootSetup {
   /** The folder of the package: `bin/folkmoot.js` and `dist/` are in it. */
@@ -27,6 +34,10 @@ export interface FolkmootSetup {
   readonly spareCount?: number;
   /** Of each node. More than one needs an address for each node. */
   readonly processes?: number;
+  /** At all ports and between the nodes. */
+  readonly hasTls?: boolean;
+  /** Instead of twelve. 0 leaves it to the nodes. */
+  readonly tablets?: number;
   /** Further flags of `folkmoot start`. */
   readonly flags?: readonly string[];
   /** Flags of the Node.js that runs node number `index`. */
@@ -50,6 +61,7 @@ export class FolkmootCluster implements Deployment {
   readonly #hosts: string[];
   readonly #spareHosts: string[];
   readonly #port: number;
+  readonly #certificates: Certificates | undefined;
   readonly #processes: (ServerProcess | undefined)[] = [];
   #formed = false;
 
@@ -58,6 +70,7 @@ export class FolkmootCluster implements Deployment {
     this.#hosts = hosts.slice(0, setup.nodeCount);
     this.#spareHosts = hosts.slice(setup.nodeCount);
     this.#port = port;
+    this.#certificates = setup.hasTls ? new Certificates(setup.folder, hosts) : undefined;
   }
 
   /** The first processes of all nodes, then their second ones, and so on. */
@@ -66,6 +79,7 @@ export class FolkmootCluster implements Deployment {
       this.#hosts.map((host, index) => ({
         host,
         port: at === 0 ? this.#portOf(index) : this.#peerPortOf(index) + REDIS_PORTS_AFTER_PEER + at,
+        certificates: this.#certificates?.client,
       })),
     );
   }
@@ -97,7 +111,8 @@ export class FolkmootCluster implements Deployment {
 
   /** Where Cassandra's clients connect. */
   get cqlNodes(): readonly Endpoint[] {
-    return this.#hosts.map((host, index) => ({ host, port: this.#portOf(index) + 4 }));
+    const certificates = this.#certificates?.client;
+    return this.#hosts.map((host, index) => ({ host, port: this.#portOf(index) + 4, certificates }));
   }
 
   get pids(): readonly number[] {
@@ -121,7 +136,8 @@ export class FolkmootCluster implements Deployment {
 
   /** Resolves when the node serves; when `ready` is false, once its process runs. */
   async startNode(index: number, ready = true): Promise<void> {
-    const { root, flags = [], processes = 1, runtimeFlags, launcher } = this.#setup;
+    const { root, flags = [], processes = 1, tablets = TABLETS, runtimeFlags, launcher } = this.#setup;
+    const certificates = this.#certificates?.of(this.#hosts[index] as string);
     const port = this.#port + 4 * this.#step(index);
     const members = this.#hosts.map((host, other) => `${host}:${this.#peerPortOf(other)}`);
     const [command = process.execPath, ...before] = [...(launcher?.(index) ?? []), process.execPath];
@@ -141,8 +157,8 @@ export class FolkmootCluster implements Deployment {
       ...(processes > 1 ? [`--processes=${processes}`] : []),
       `--join=${members.join(',')}`,
       '--log-level=warn',
-      // As `folkmoot up` chooses for a cluster on one machine.
-      '--tablets=12',
+      `--tablets=${tablets}`,
+      ...(certificates === undefined ? [] : [`--tls-dir=${certificates.folder}`]),
       ...flags,
     ]);
     this.#processes[index] = process_;
@@ -194,11 +210,20 @@ export class FolkmootCluster implements Deployment {
   #gauges(name: string): Promise<number[]> {
     return Promise.all(
       this.#hosts.map(async (host, index) => {
-        const response = await fetch(`http://${host}:${this.#portOf(index) + 2}/metrics`);
-        const samples = (await response.text()).matchAll(new RegExp(`^${name}\\S* (\\S+)$`, 'gm'));
+        const samples = (await this.#metricsAt(host, this.#portOf(index) + 2)).matchAll(
+          new RegExp(`^${name}\\S* (\\S+)$`, 'gm'),
+        );
         return Math.max(...Array.from(samples, ([, value]) => Number(value)));
       }),
     );
+  }
+
+  async #metricsAt(host: string, port: number): Promise<string> {
+    const [to, ca] = [{ host, port, path: '/metrics' }, this.#certificates?.ca];
+    const request = ca === undefined ? http.get(to) : https.get({ ...to, ca: readFileSync(ca) });
+    const [response] = (await once(request, 'response')) as [http.IncomingMessage];
+    if (response.statusCode !== 200) throw new Error(`/metrics is answered with ${response.statusCode}`);
+    return text(response);
   }
 
   /** Leadership goes back to the preferred nodes some time after a start; load before that would measure the way there. */
@@ -226,7 +251,8 @@ export class FolkmootCluster implements Deployment {
   #init(): Promise<boolean> {
     const bin = join(this.#setup.root, 'bin', 'folkmoot.js');
     const host = `--host=${this.#hosts[0]}:${this.#port + 2}`;
-    const child = spawn(process.execPath, [bin, 'init', host], { stdio: 'ignore' });
+    const trust = this.#certificates === undefined ? [] : [`--ca=${this.#certificates.ca}`];
+    const child = spawn(process.execPath, [bin, 'init', host, ...trust], { stdio: 'ignore' });
     return new Promise((resolve) => {
       child.once('exit', (code) => resolve(code === 0));
       child.once('error', () => resolve(false));

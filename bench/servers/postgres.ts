@@ -1,11 +1,14 @@
 /** The peer: PostgreSQL servers, and PgBouncer before the primary on a loopback address. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, chownSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
+import { TLS_VERSION } from '../load/dial.ts';
 import { pause } from '../load/run.ts';
+import { Certificates } from './certificates.ts';
 import { ServerProcess } from './child.ts';
 
+const HOST = '127.0.0.1';
 const VERSIONS = [18, 17, 16, 15];
 const BIN =
   process.env['POSTGRES_BIN'] ??
@@ -19,6 +22,8 @@ export function postgresProgram(name: string): string {
 export interface Address {
   readonly host: string;
   readonly port: number;
+  /** With TLS: the file of the certificate to trust. */
+  readonly ca?: string | undefined;
 }
 
 export interface Way {
@@ -89,8 +94,10 @@ export class PostgresServers {
     await this.#start(folder);
   }
 
-  async pgbouncer(): Promise<Way> {
-    const folder = this.#makeFolder('pgbouncer');
+  /** TLS is for its clients. As a node does, it reaches PostgreSQL by a Unix socket. */
+  async pgbouncer(hasTls = false): Promise<Way> {
+    const folder = this.#makeFolder(hasTls ? 'pgbouncer-tls' : 'pgbouncer');
+    const certificates = hasTls ? new Certificates(folder, [HOST]) : undefined;
     const port = await freePort();
     const [primary = ''] = this.socketFolders;
     writeFileSync(
@@ -98,7 +105,7 @@ export class PostgresServers {
       `[databases]
 * = host=${primary} port=5432 user=postgres
 [pgbouncer]
-listen_addr = 127.0.0.1
+listen_addr = ${HOST}
 listen_port = ${port}
 unix_socket_dir =
 auth_type = any
@@ -107,11 +114,11 @@ default_pool_size = 20
 max_client_conn = 1000
 logfile = ${join(folder, 'log')}
 pidfile = ${join(folder, 'pid')}
-`,
+${certificates === undefined ? '' : tlsSettings(certificates, folder)}`,
     );
     const process_ = new ServerProcess('pgbouncer', ['-q', join(folder, 'pgbouncer.ini')], identity());
     this.#processes.push(process_);
-    const writer = { host: '127.0.0.1', port };
+    const writer = { host: HOST, port, ca: certificates?.ca };
     await answers(writer.host, port);
     return { addresses: [writer], writer, proxies: [process_.pid], servers: this.pids };
   }
@@ -142,6 +149,21 @@ pidfile = ${join(folder, 'pid')}
   }
 }
 
+/** PgBouncer may be another user, so it gets copies in its own folder, which nobody else can enter. */
+function tlsSettings(certificates: Certificates, folder: string): string {
+  const copyOf = (file: string): string => {
+    const copy = join(folder, basename(file));
+    writeFileSync(copy, readFileSync(file));
+    return copy;
+  };
+  const { certificate, key } = certificates.of(HOST);
+  return `client_tls_sslmode = require
+client_tls_protocols = ${TLS_VERSION.toLowerCase()}
+client_tls_cert_file = ${copyOf(certificate)}
+client_tls_key_file = ${copyOf(key)}
+`;
+}
+
 /** In a database that is not measured. */
 function ask(socketFolder: string, sql: string): string {
   const args = ['-X', '-A', '-t', '-h', socketFolder, '-U', 'postgres', '-c', sql, 'template1'];
@@ -161,7 +183,7 @@ function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.once('error', reject);
-    server.listen(0, '127.0.0.1', () => {
+    server.listen(0, HOST, () => {
       const address = server.address();
       const port = typeof address === 'object' && address !== null ? address.port : 0;
       server.close(() => resolve(port));

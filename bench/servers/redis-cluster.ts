@@ -6,9 +6,10 @@ import type { Endpoint } from '../load/client.ts';
 import type { SlotRange } from '../load/slots.ts';
 import { freePorts } from './addresses.ts';
 import { askOnce } from './ask-redis.ts';
+import { Certificates } from './certificates.ts';
 import { ServerProcess } from './child.ts';
 import { slotsOf, waitUntil } from './deployment.ts';
-import { REDIS_FLAGS, REDIS_SERVER } from './redis.ts';
+import { listenFlags, REDIS_FLAGS, REDIS_SERVER } from './redis.ts';
 
 const HOST = '127.0.0.1';
 const MASTER_COUNT = 3;
@@ -24,16 +25,21 @@ export interface RedisClusterSetup {
   /** Instead of the redis-server on the path. */
   readonly program?: string;
   readonly flags?: readonly string[];
+  /** For clients, replicas and the cluster's bus. */
+  readonly hasTls?: boolean;
 }
 
 export class RedisCluster {
   readonly nodes: readonly Endpoint[];
   readonly #setup: RedisClusterSetup;
+  readonly #certificates: Certificates | undefined;
   readonly #processes: (ServerProcess | undefined)[] = [];
 
   private constructor(setup: RedisClusterSetup, count: number, firstPort: number) {
     this.#setup = setup;
-    this.nodes = Array.from({ length: count }, (_, index) => ({ host: HOST, port: firstPort + index }));
+    this.#certificates = setup.hasTls ? new Certificates(setup.folder, [HOST]) : undefined;
+    const certificates = this.#certificates?.client;
+    this.nodes = Array.from({ length: count }, (_, index) => ({ host: HOST, port: firstPort + index, certificates }));
   }
 
   static async prepare(setup: RedisClusterSetup): Promise<RedisCluster> {
@@ -58,7 +64,7 @@ export class RedisCluster {
     const port = this.nodes[index]?.port ?? 0;
     const folder = join(this.#setup.folder, `${port}`);
     mkdirSync(folder, { recursive: true });
-    const own = ['--bind', HOST, '--port', `${port}`, '--dir', folder];
+    const own = [...listenFlags(HOST, port, this.#certificates), '--dir', folder];
     const cluster = ['--cluster-enabled', 'yes', '--cluster-node-timeout', `${this.#setup.nodeTimeout_ms}`];
     const { program = REDIS_SERVER, flags = [] } = this.#setup;
     this.#processes[index] = new ServerProcess(program, [...own, ...REDIS_FLAGS, ...cluster, ...flags]);
@@ -107,6 +113,7 @@ export class RedisCluster {
   async #create(): Promise<void> {
     const servers = this.nodes.map(({ host, port }) => `${host}:${port}`);
     const args = [
+      ...(this.#certificates === undefined ? [] : ['--tls', '--cacert', this.#certificates.ca]),
       '--cluster',
       'create',
       ...servers,

@@ -1,5 +1,5 @@
 /**
- * Redis as its users run it for durability: one primary, two replicas, `appendfsync always` on all three.
+ * Redis as its users run it for durability: one primary, two replicas or none, `appendfsync always` on each.
  *
  * What `SET` + `WAIT 1` promises there (Redis 7.0): the primary writes and fsyncs its log before it sends the command to
  * its replicas or answers; a replica writes and fsyncs its own log before it sends the acknowledgement, since both leave
@@ -10,9 +10,11 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Endpoint } from '../load/client.ts';
+import { TLS_SUITE, TLS_VERSION } from '../load/dial.ts';
 import type { SlotRange } from '../load/slots.ts';
 import { freePorts } from './addresses.ts';
 import { askOnce } from './ask-redis.ts';
+import { Certificates } from './certificates.ts';
 import { ServerProcess } from './child.ts';
 import { type Deployment, waitUntil } from './deployment.ts';
 
@@ -34,24 +36,47 @@ export const REDIS_FLAGS: readonly string[] = [
 
 const HOST = '127.0.0.1';
 
+/** With certificates it speaks only TLS. As at Folkmoot's doors, clients need no certificate. */
+export function listenFlags(host: string, port: number, certificates: Certificates | undefined): string[] {
+  if (certificates === undefined) return ['--bind', host, '--port', `${port}`];
+  const { certificate, key } = certificates.of(host);
+  return [
+    ...['--bind', host, '--port', '0', '--tls-port', `${port}`],
+    ...['--tls-cert-file', certificate, '--tls-key-file', key, '--tls-ca-cert-file', certificates.ca],
+    ...['--tls-protocols', TLS_VERSION, '--tls-ciphersuites', TLS_SUITE],
+    ...['--tls-auth-clients', 'no', '--tls-replication', 'yes', '--tls-cluster', 'yes'],
+  ];
+}
+
+export interface RedisSetup {
+  readonly folder: string;
+  readonly program: string;
+  /** With the primary. */
+  readonly nodeCount: number;
+  readonly hasTls: boolean;
+}
+
 export class ReplicatedRedis implements Deployment {
   readonly side = 'redis';
-  readonly waitReplicas = 1;
-  readonly nodes: readonly Endpoint[];
+  readonly waitReplicas: number;
+  readonly nodes: readonly [Endpoint];
   readonly folders: readonly string[];
   readonly #port: number;
   readonly #program: string;
+  readonly #certificates: Certificates | undefined;
   #processes: ServerProcess[] = [];
 
-  private constructor(folder: string, port: number, program: string) {
+  private constructor({ folder, program, nodeCount, hasTls }: RedisSetup, port: number) {
     this.#program = program;
     this.#port = port;
-    this.nodes = [{ host: HOST, port }];
-    this.folders = ['primary', 'replica-1', 'replica-2'].map((name) => join(folder, name));
+    this.#certificates = hasTls ? new Certificates(folder, [HOST]) : undefined;
+    this.waitReplicas = nodeCount >> 1;
+    this.nodes = [{ host: HOST, port, certificates: this.#certificates?.client }];
+    this.folders = Array.from({ length: nodeCount }, (_, at) => join(folder, at === 0 ? 'primary' : `replica-${at}`));
   }
 
-  static async create(folder: string, program = REDIS_SERVER): Promise<ReplicatedRedis> {
-    const redis = new ReplicatedRedis(folder, await freePorts([HOST], 3), program);
+  static async create(setup: RedisSetup): Promise<ReplicatedRedis> {
+    const redis = new ReplicatedRedis(setup, await freePorts([HOST], setup.nodeCount));
     for (const each of redis.folders) mkdirSync(each, { recursive: true });
     await redis.start();
     return redis;
@@ -65,10 +90,10 @@ export class ReplicatedRedis implements Deployment {
     this.#processes = this.folders.map((folder, index) => {
       // Else the primary waits five seconds for further replicas before it serves the first.
       const replica = index === 0 ? ['--repl-diskless-sync-delay', '0'] : ['--replicaof', `${HOST} ${this.#port}`];
-      const own = ['--bind', HOST, '--port', `${this.#port + index}`, '--dir', folder];
+      const own = [...listenFlags(HOST, this.#port + index, this.#certificates), '--dir', folder];
       return new ServerProcess(this.#program, [...own, ...REDIS_FLAGS, ...replica]);
     });
-    await waitUntil('two Redis replicas in sync', READY_TIMEOUT_MS, () => this.#replicasOnline());
+    await waitUntil('Redis with its replicas in sync', READY_TIMEOUT_MS, () => this.#replicasOnline());
   }
 
   async stop(): Promise<void> {
@@ -84,7 +109,7 @@ export class ReplicatedRedis implements Deployment {
   }
 
   async #replicasOnline(): Promise<boolean> {
-    const info = await askOnce({ host: HOST, port: this.#port }, 'INFO', 'replication');
-    return typeof info === 'string' && (info.match(/state=online/g) ?? []).length === 2;
+    const info = await askOnce(this.nodes[0], 'INFO', 'replication');
+    return typeof info === 'string' && (info.match(/state=online/g) ?? []).length === this.folders.length - 1;
   }
 }

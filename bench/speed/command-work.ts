@@ -1,10 +1,11 @@
 /** One Redis command on random keys, sent by the load process. */
+import type { LoadKind } from '../load/connection.ts';
 import { MEMBER, type RequestShape, SCORE } from '../load/requests.ts';
 import { type LoadTimes, runLoad } from '../load/run.ts';
 import { SLOT_COUNT, slotOfKey } from '../load/slots.ts';
 import { fillWith, type Point, planFor } from '../measure/points.ts';
 import type { Subject } from './subjects.ts';
-import { CLIENTS, type Fill, oncePerSubject, type Work } from './work.ts';
+import { CLIENTS, type Fill, type Outcome, oncePerSubject, outcomeOf, type Work } from './work.ts';
 
 /** Of each hash, list and sorted set. */
 export const MEMBERS = 4;
@@ -13,6 +14,9 @@ const FILL_PIPELINE = 64;
 export interface Command extends Pick<RequestShape, 'command' | 'expects'> {
   readonly isWrite: boolean;
   readonly fill: Fill;
+  readonly load?: LoadKind;
+  /** Instead of 50. */
+  readonly clients?: number;
 }
 
 function pointOf(shape: Point['shape'], isWrite: boolean, pipeline: number): Point {
@@ -29,13 +33,14 @@ async function fillAll(subject: Subject, point: Point, keys: number): Promise<vo
   if (errors > 0) throw new Error(`${errors} errors while filling`);
 }
 
-async function run(subject: Subject, point: Point, keys: number, times: LoadTimes): Promise<number> {
+async function run(subject: Subject, point: Point, keys: number, times: LoadTimes): Promise<Outcome> {
   const plan = await planFor(subject, point, keys);
-  const { opsPerSecond, errors, errorSamples, misses, waitShort, moved } = await runLoad(plan, times);
+  const result = await runLoad(plan, times);
+  const { errors, errorSamples, misses, waitShort, moved } = result;
   if (errors + misses + waitShort > 0)
     throw new Error([`${errors} errors, ${misses} misses, ${waitShort} short WAITs`, ...errorSamples].join('\n'));
   if (moved > 0) console.warn(`${subject.name}: a leader has changed, and ${moved} requests were sent again`);
-  return opsPerSecond;
+  return outcomeOf(result);
 }
 
 /** ZRANK of random members of one sorted set, which has as many as other rows have keys. One primary serves it. */
@@ -55,8 +60,8 @@ export function rankWork(): Work {
   };
 }
 
-export function commandWork({ command, expects, isWrite, fill }: Command, pipeline: number): Work {
-  const point = pointOf({ command, expects, members: MEMBERS }, isWrite, pipeline);
+export function commandWork({ command, expects, isWrite, fill, ...load }: Command, pipeline: number): Work {
+  const point = { ...pointOf({ command, expects, members: MEMBERS }, isWrite, pipeline), ...load };
   return { fill, run: (subject, keys, times) => run(subject, point, keys, times) };
 }
 

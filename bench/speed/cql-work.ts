@@ -1,6 +1,6 @@
 /** Prepared statements on one row, each sent to the node that owns it. */
 import { CqlLoad } from '../cql/load.ts';
-import { CLIENTS, oncePerSubject, type Work } from './work.ts';
+import { CLIENTS, oncePerSubject, outcomeOf, type Work } from './work.ts';
 
 const loadOf = oncePerSubject(async ({ cql }, keys) => {
   if (cql === undefined) throw new Error('it has no CQL port');
@@ -12,9 +12,9 @@ export function cqlWork(point: 'insert' | 'select'): Work {
     fill: loadOf,
     async run(subject, keys, times) {
       const load = await loadOf(subject, keys);
-      const { opsPerSecond, errors, errorSample } = await load.measure(point, [], { ...times, clients: CLIENTS });
-      if (errors > 0) throw new Error(`${errors} errors: ${errorSample}`);
-      return opsPerSecond;
+      const result = await load.measure(point, [], { ...times, clients: CLIENTS });
+      if (result.errors > 0) throw new Error(`${result.errors} errors: ${result.errorSample}`);
+      return outcomeOf(result);
     },
   };
 }

@@ -8,7 +8,7 @@ import { slotOfKey } from '../load/slots.ts';
 import { bullMqCallers } from './bullmq.ts';
 import { fillBy } from './command-work.ts';
 import type { Subject } from './subjects.ts';
-import type { Work } from './work.ts';
+import type { Outcome, Work } from './work.ts';
 
 const CALLERS = 100;
 const DRAIN_TIMEOUT_MS = 30_000;
@@ -74,7 +74,7 @@ export const BULLMQ_WORK: Work = {
 };
 
 /** Calls a second, with each function in a loop of its own. */
-async function rateOf(callers: readonly (() => Promise<unknown>)[], times: LoadTimes): Promise<number> {
+async function rateOf(callers: readonly (() => Promise<unknown>)[], times: LoadTimes): Promise<Outcome> {
   const errors: unknown[] = [];
   let isRunning = true;
   let calls = 0;
@@ -95,7 +95,7 @@ async function rateOf(callers: readonly (() => Promise<unknown>)[], times: LoadT
   times.onWindow?.('end');
   await inTime(loops);
   if (errors.length > 0) throw errors[0];
-  return rate;
+  return { rate };
 }
 
 async function inTime(pending: readonly unknown[]): Promise<void> {

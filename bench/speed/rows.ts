@@ -4,6 +4,7 @@ import { VALUE_BYTES } from '../measure/points.ts';
 import { atSinglePorts, type Command, commandWork, fillBy, MEMBERS, rankWork } from './command-work.ts';
 import { cqlWork } from './cql-work.ts';
 import { BULLMQ_WORK, sharedWork } from './library-work.ts';
+import { type Layout, ONE_NODE, THREE_NODES } from './subjects.ts';
 import type { Work } from './work.ts';
 
 export interface Row {
@@ -12,8 +13,10 @@ export interface Row {
   readonly work: Work;
   /** What the rate is divided by: that of another subject, or of other work on the same one. */
   readonly over: 'redis' | 'commit' | { readonly name: string; readonly work: Work };
-  /** The same for all rows of a group, as is `keys`. */
+  /** The same for all rows of a group, as are `layout` and `keys`. */
   readonly runsOnRedis: boolean;
+  /** Three nodes without TLS when left out. */
+  readonly layout?: Layout;
   readonly isWrite?: true;
   readonly keys?: number;
   readonly seconds?: number;
@@ -32,8 +35,8 @@ const hashes = fillBy(':', 'HSET', KEY, ...members.flatMap((member) => [member, 
 const lists = fillBy(':', 'RPUSH', KEY, ...members.map(() => VALUE));
 const sortedSets = fillBy(':', 'ZADD', KEY, ...members.flatMap((member, score) => [`${score}`, member]));
 
-const GET: Command = { command: ['GET', KEY], expects: '$', isWrite: false, fill: strings };
-const SET: Command = { command: ['SET', KEY, VALUE], expects: '+', isWrite: true, fill: strings };
+const GET: Command = { command: ['GET', KEY], expects: '$', isWrite: false, fill: strings, load: 'cheap' };
+const SET: Command = { command: ['SET', KEY, VALUE], expects: '+', isWrite: true, fill: strings, load: 'cheap' };
 
 function besideRedis(command: Command, pipeline: number): Row {
   const [verb = ''] = command.command;
@@ -49,6 +52,24 @@ function besideRedis(command: Command, pipeline: number): Row {
 
 function plainAndPipelined(...commands: Command[]): Row[] {
   return commands.flatMap((command) => [besideRedis(command, 1), besideRedis(command, PIPELINE)]);
+}
+
+function underNodeLoad(command: Command): Row[] {
+  return plainAndPipelined({ ...command, load: 'node' }).map((row) => ({
+    ...row,
+    name: `${row.name}-node`,
+    title: `${row.title}, by Node's sockets`,
+  }));
+}
+
+const LONE_GET: Row = { ...besideRedis({ ...GET, clients: 1 }, 1), name: 'get-lone', title: 'GET, one client' };
+const STRINGS = [...plainAndPipelined(GET), LONE_GET, ...plainAndPipelined(SET)];
+const STRINGS_UNDER_BOTH_LOADS = [...STRINGS, ...[GET, SET].flatMap(underNodeLoad)].toSorted(
+  (a, b) => Number(a.isWrite ?? false) - Number(b.isWrite ?? false),
+);
+
+function stringsOn(group: string, what: string, layout: Layout): Row[] {
+  return STRINGS.map((row) => ({ ...row, name: `${group}-${row.name}`, title: `${row.title}, ${what}`, layout }));
 }
 
 function million(row: Row): Row {
@@ -94,8 +115,11 @@ function cql(point: Parameters<typeof cqlWork>[0]): Row {
 }
 
 export const GROUPS: Readonly<Record<string, readonly Row[]>> = {
-  strings: plainAndPipelined(GET, SET),
-  million: plainAndPipelined(GET, SET).map(million),
+  strings: STRINGS_UNDER_BOTH_LOADS,
+  million: STRINGS_UNDER_BOTH_LOADS.map(million),
+  tls: stringsOn('tls', 'TLS everywhere', { ...THREE_NODES, hasTls: true }),
+  one: stringsOn('one', 'one node', ONE_NODE),
+  'one-tls': stringsOn('one-tls', 'one node with TLS', { ...ONE_NODE, hasTls: true }),
   'four-million': [besideRedis(GET, PIPELINE), besideRedis(GET, 1), besideRedis(SET, PIPELINE)].map(fourMillion),
   hashes: plainAndPipelined(
     { command: ['HGET', KEY, MEMBER], expects: '$', isWrite: false, fill: hashes },

@@ -17,8 +17,20 @@ const QUIET_TIMEOUT_MS = 600_000;
 const QUIET_CORES = 0.25;
 const QUIET_FOR_MS = 300;
 
+/** What the sides of a comparison have in common. */
+export interface Layout {
+  /** Also the copies of a key. */
+  readonly nodeCount: 1 | 3;
+  /** For clients and between the servers. */
+  readonly hasTls: boolean;
+}
+
+export const THREE_NODES: Layout = { nodeCount: 3, hasTls: false };
+export const ONE_NODE: Layout = { nodeCount: 1, hasTls: false };
+
 export interface Subject extends Routes {
-  readonly kind: 'tree' | 'commit' | 'redis' | 'kvrocks';
+  /** `plain` is the working tree without TLS, among others that have it. */
+  readonly kind: 'tree' | 'plain' | 'commit' | 'redis' | 'kvrocks';
   readonly name: string;
   readonly pids: readonly number[];
   /** Where clients that know of no cluster connect, in the order of `nodes`. */
@@ -30,11 +42,16 @@ export interface Subject extends Routes {
   kill(): Promise<void>;
 }
 
-export async function startTree(root: string, folder: string, profiles: string): Promise<Subject> {
-  if (profiles === '') return startFolkmoot('tree', 'tree', { root, folder });
+export async function startTree(
+  root: string,
+  folder: string,
+  profiles: string,
+  layout = THREE_NODES,
+): Promise<Subject> {
+  if (profiles === '') return startFolkmoot('tree', 'tree', { root, folder }, layout);
   const profiler = new Profiler(folder, profiles);
   return {
-    ...(await startFolkmoot('tree', 'tree', { root, folder, runtimeFlags: () => profiler.runtimeFlags })),
+    ...(await startFolkmoot('tree', 'tree', { root, folder, runtimeFlags: () => profiler.runtimeFlags }, layout)),
     profiler,
   };
 }
@@ -46,16 +63,17 @@ export async function rootOfCommit(commit: string): Promise<string> {
   return buildCommit(commit);
 }
 
-export async function startCommit(commit: string, folder: string): Promise<Subject> {
-  return startFolkmoot('commit', commit, { root: await rootOfCommit(commit), folder });
+export async function startCommit(commit: string, folder: string, layout = THREE_NODES): Promise<Subject> {
+  return startFolkmoot('commit', commit, { root: await rootOfCommit(commit), folder }, layout);
 }
 
 export async function startFolkmoot(
   kind: Subject['kind'],
   name: string,
-  setup: Omit<FolkmootSetup, 'nodeCount'>,
+  setup: Omit<FolkmootSetup, keyof Layout>,
+  layout = THREE_NODES,
 ): Promise<Subject> {
-  const cluster = await FolkmootCluster.create({ ...setup, nodeCount: 3 });
+  const cluster = await FolkmootCluster.create({ ...setup, ...layout, ...(layout.nodeCount === 1 && { tablets: 0 }) });
   const { nodes, pids, waitReplicas } = cluster;
   return {
     kind,
@@ -63,7 +81,7 @@ export async function startFolkmoot(
     nodes,
     pids,
     waitReplicas,
-    singleNodes: nodes.map(({ host, port }) => ({ host, port: port + 1 })),
+    singleNodes: nodes.map((node) => ({ ...node, port: node.port + 1 })),
     cql: { nodes: cluster.cqlNodes, root: setup.root },
     slots: () => cluster.slots(),
     async untilQuiet() {
@@ -81,10 +99,11 @@ export function redisVersion(): string {
   return version;
 }
 
-export async function startRedis(folder: string): Promise<Subject> {
+export async function startRedis(folder: string, { hasTls } = THREE_NODES): Promise<Subject> {
   const name = `Redis ${redisVersion()}`;
   const cluster = await RedisCluster.prepare({
     folder,
+    hasTls,
     nodeTimeout_ms: 15_000,
     replicasPerMaster: 2,
     program: REDIS_PROGRAM,
@@ -109,13 +128,13 @@ export async function startRedis(folder: string): Promise<Subject> {
   };
 }
 
-/** Three processes instead of the cluster's nine, which makes it the faster peer on few cores. */
-export async function startRedisPrimary(folder: string): Promise<Subject> {
-  const redis = await ReplicatedRedis.create(folder, REDIS_PROGRAM);
+/** With its replicas it has three processes instead of the cluster's nine, which makes it the faster peer on few cores. */
+export async function startRedisPrimary(folder: string, layout = THREE_NODES): Promise<Subject> {
+  const redis = await ReplicatedRedis.create({ folder, program: REDIS_PROGRAM, ...layout });
   const { nodes, pids, waitReplicas } = redis;
   return {
     kind: 'redis',
-    name: `one Redis primary ${redisVersion()}`,
+    name: `one Redis ${layout.nodeCount === 1 ? '' : 'primary '}${redisVersion()}`,
     nodes,
     pids,
     waitReplicas,

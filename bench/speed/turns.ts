@@ -1,9 +1,9 @@
 /** Measures a row: the subjects take turns, and each turn begins when all are quiet. */
 import { cpuOf_ms, mainThreadCpuOf_ms } from '../measure/processes.ts';
-import { ratiosOf, sum } from '../statistics.ts';
+import { sum } from '../statistics.ts';
 import type { Row } from './rows.ts';
 import type { Subject } from './subjects.ts';
-import type { Work } from './work.ts';
+import type { Outcome, Work } from './work.ts';
 
 /** In the first round the code of the row is still to be compiled. */
 const FIRST_WARMUP_FACTOR = 4;
@@ -19,8 +19,7 @@ export interface Settings {
   readonly isUnbroken?: true;
 }
 
-export interface Turn {
-  readonly rate: number;
+export interface Turn extends Outcome {
   /** For a request, of all servers together. */
   readonly cpu_us: number;
   readonly servingCpu_us: number;
@@ -29,7 +28,8 @@ export interface Turn {
 export interface Series {
   readonly name: string;
   readonly turns: readonly Turn[];
-  readonly ratios: readonly { readonly over: string; readonly rounds: readonly number[] }[];
+  /** Those that it is compared with, round by round. */
+  readonly others: readonly Pick<Series, 'name' | 'turns'>[];
 }
 
 export interface RowResult {
@@ -92,7 +92,7 @@ async function takeTurn(
   });
   const redis_s = Math.min(seconds, REDIS_SECONDS_MAX / (isUnbroken ? rounds : 1));
   const clocks = { begin: read(), end: read() };
-  const rate = await work.run(subject, keys, {
+  const outcome = await work.run(subject, keys, {
     warmup_ms: warmup * 1_000,
     window_ms: (subject.kind === 'redis' ? redis_s : seconds) * 1_000,
     onWindow(edge) {
@@ -101,28 +101,26 @@ async function takeTurn(
     },
   });
   if (profile !== undefined) await profiler?.keepAs(profile);
+  const { rate } = outcome;
   if (!(rate > 0)) throw new Error('no request was answered');
   const { begin, end } = clocks;
   const requests = (rate * (end.at_ms - begin.at_ms)) / 1_000;
   return {
-    rate,
+    ...outcome,
     cpu_us: ((end.all_ms - begin.all_ms) * 1_000) / requests,
     servingCpu_us: ((end.serving_ms - begin.serving_ms) * 1_000) / requests,
   };
 }
 
-/** The ratio that the row names comes first; the working tree is also set against the commit. */
+/** The ratio that the row names comes first; the working tree is also set against the commit, and against itself without TLS. */
 function seriesOf(entrant: Entrant, all: readonly Entrant[], { over }: Row): Series {
   const { name, subject, work, turns } = entrant;
+  if (subject.kind === 'plain') return { name, turns, others: [] };
   const named = all.filter((other) =>
     typeof over === 'string' ? other.subject.kind === over : other.subject === subject && other.work === over.work,
   );
-  const earlier = all.filter(
-    (other) => subject.kind === 'tree' && other.subject.kind === 'commit' && other.work === work,
+  const own = all.filter(
+    (other) => subject.kind === 'tree' && ['commit', 'plain'].includes(other.subject.kind) && other.work === work,
   );
-  const ratesOf = (each: Entrant): number[] => each.turns.map(({ rate }) => rate);
-  const ratios = [...new Set([...named, ...earlier])]
-    .filter((other) => other !== entrant)
-    .map((other) => ({ over: other.name, rounds: ratiosOf(ratesOf(entrant), ratesOf(other)) }));
-  return { name, turns, ratios };
+  return { name, turns, others: [...new Set([...named, ...own])].filter((other) => other !== entrant) };
 }

@@ -6,12 +6,26 @@ export const CLIENTS = 50;
 
 export type Fill = (subject: Subject, keys: number) => Promise<unknown>;
 
+export interface Outcome {
+  /** Requests a second. */
+  readonly rate: number;
+  /** The load's own CPU time for a request, and the latencies, where it measures them. */
+  readonly clientCpu_us?: number;
+  readonly p50_us?: number;
+  readonly p99_us?: number;
+}
+
 export interface Work {
   readonly fill?: Fill;
-  /** Resolves with requests a second; rejects after an error or a miss. */
-  run(subject: Subject, keys: number, times: LoadTimes): Promise<number>;
+  /** Rejects after an error or a miss. */
+  run(subject: Subject, keys: number, times: LoadTimes): Promise<Outcome>;
   /** The node that has most of the work; the first when left out. */
   busiestNode?(subject: Subject): Promise<number>;
+}
+
+export function outcomeOf(result: Required<Omit<Outcome, 'rate'>> & { readonly opsPerSecond: number }): Outcome {
+  const { opsPerSecond, clientCpu_us, p50_us, p99_us } = result;
+  return { rate: opsPerSecond, clientCpu_us, p50_us, p99_us };
 }
 
 /** Rows that share a fill share its data. */

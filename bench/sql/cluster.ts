@@ -27,10 +27,10 @@ export class SqlCluster {
     this.#root = root;
   }
 
-  static async start(root: string, dataFolder: string): Promise<SqlCluster> {
+  static async start(root: string, dataFolder: string, tls: boolean): Promise<SqlCluster> {
     const { createCluster } = createRequire(join(root, 'package.json'))('folkmoot/testing') as typeof Testing;
     const options = { postgres: 'on', 'postgres-bin': dirname(postgresProgram('postgres')) };
-    const cluster = new SqlCluster(await createCluster({ options, dataFolder, startTimeout_ms: SETTLE_MS }), root);
+    const cluster = new SqlCluster(await createCluster({ options, dataFolder, tls, startTimeout_ms: SETTLE_MS }), root);
     await cluster.#settle();
     await cluster.#restartWith('shared_buffers', SHARED_BUFFERS);
     return cluster;
@@ -77,6 +77,7 @@ export class SqlCluster {
   async #restartWith(setting: string, value: string): Promise<void> {
     const { host, ports } = this.#nodes[0] as Testing.ClusterNode;
     const login = [`--host=${host}:${ports.admin}`, '--user=postgres', '--password=postgres'];
+    if (this.#cluster.ca !== undefined) login.push(`--ca=${this.#cluster.ca}`);
     const command = [join(this.#root, 'bin', 'folkmoot.js'), 'pg', 'set', setting, value];
     await promisify(execFile)(process.execPath, [...command, ...login]);
     for (const node of this.#nodes.toReversed()) {
@@ -92,7 +93,7 @@ export class SqlCluster {
 
   #address(node: number, port: 'postgres' | 'postgresRead'): Address {
     const { host, ports } = this.#nodes[node] as Testing.ClusterNode;
-    return { host, port: ports[port] };
+    return { host, port: ports[port], ca: this.#cluster.ca };
   }
 
   #ask(sql: string): Promise<string> {

@@ -1,6 +1,7 @@
 /** One run of pgbench, and what it cost. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
+import { checkSuite } from '../load/dial.ts';
 import { cpuOf_ms, familyCpuOf_ms, mainThreadCpuOf_ms } from '../measure/processes.ts';
 import { type Address, postgresProgram, type Way } from '../servers/postgres.ts';
 import { sum } from '../statistics.ts';
@@ -24,9 +25,20 @@ export interface Sample {
   readonly primaryThread_us: number;
 }
 
-export async function runClient(program: string, { host, port }: Address, args: readonly string[]): Promise<string> {
+export async function runClient(
+  program: string,
+  { host, port, ca }: Address,
+  args: readonly string[],
+): Promise<string> {
   const env = { ...process.env, PGHOST: host, PGPORT: String(port), PGUSER: 'postgres', PGPASSWORD: 'postgres' };
-  return (await execute(postgresProgram(program), args, { env })).stdout;
+  const tls = ca === undefined ? {} : { PGSSLMODE: 'verify-ca', PGSSLROOTCERT: ca };
+  return (await execute(postgresProgram(program), args, { env: { ...env, ...tls } })).stdout;
+}
+
+/** Throws unless PostgreSQL's clients get the version and the suite of all other rows there. */
+export async function checkTls(address: Address): Promise<void> {
+  const text = await runClient('psql', address, ['-X', '-c', '\\conninfo']);
+  checkSuite(/TLSv[\d.]+/.exec(text)?.[0], /TLS_\w+/.exec(text)?.[0]);
 }
 
 /** The clients are divided among the way's addresses. */

@@ -24,14 +24,16 @@ export function tableText({ title, series }: Table): string {
       title,
       spreadText(rounds.map(({ rate }) => rate)),
       ratio(({ rate }) => rate),
-      ...(['proxies_us', 'primaryThread_us', 'servers_us'] as const).map(median),
+      median('proxies_us'),
+      ratio(({ proxies_us }) => proxies_us),
+      ...(['primaryThread_us', 'servers_us'] as const).map(median),
       ratio(({ proxies_us, servers_us }) => proxies_us + servers_us),
     ];
     return `| ${cells.join(' | ')} |\n`;
   });
   return `## ${title}
 
-| | transactions/s | ratio | CPU of proxies | of which the primary's serving thread | CPU of PostgreSQL | ratio of all CPU |
-|---|--:|--:|--:|--:|--:|--:|
+| | transactions/s | ratio | CPU of proxies, µs | ratio | of which the primary's serving thread | CPU of PostgreSQL | ratio of all CPU |
+|---|--:|--:|--:|--:|--:|--:|--:|
 ${rows.join('')}`;
 }

@@ -91,7 +91,7 @@ class KeyReader implements Reader {
     const known = this.#connections[node];
     if (known !== undefined) return known;
     const { host = '', port = 0 } = this.#cluster.nodes[node] ?? {};
-    this.#connections[node] = new LoadConnection(host, port, this);
+    this.#connections[node] = new LoadConnection({ host, port }, this);
     return this.#connections[node];
   }
 
