@@ -1,6 +1,7 @@
 /** The rows of `npm run bench -- latency`. */
 
 import { BURST } from './burst.ts';
+import { CONNECTIONS } from './connections.ts';
 import { CQL_QUEUE } from './cql-queue.ts';
 import { CQL_REMOVALS } from './cql-removal.ts';
 import { MIXED, STEADY } from './mixed.ts';
@@ -18,4 +19,5 @@ export const ROWS: readonly LatencyRow[] = [
   START,
   WARM_UP,
   IDLE,
+  CONNECTIONS,
 ];
