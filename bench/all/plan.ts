@@ -20,8 +20,15 @@ export const PLAN: readonly Benchmark[] = [
     steps: [
       {
         command:
-          'speed million-get million-get-p16 million-set million-set-p16 lrange-p16 lpush-p16 zrank single-get-p16 bullmq --commit=none --seconds=2 --warmup=0.5 --unbroken-writes=22',
+          'speed million-get million-get-p16 million-get-node million-get-p16-node million-set million-set-p16 lrange-p16 lpush-p16 zrank single-get-p16 bullmq --commit=none --seconds=2 --warmup=0.5 --unbroken-writes=22',
         smoke: '--keys=2000 --rounds=1 --seconds=1 --unbroken-writes=1 --warmup=0.2',
+        needs: ['redis', 'redis-cli'],
+      },
+      {
+        // Writes that last until a flush would add four minutes.
+        command:
+          'speed tls-get tls-set one-get one-get-p16 one-get-lone one-set one-tls-get one-tls-get-p16 one-tls-get-lone one-tls-set --commit=none --seconds=1 --warmup=0.5 --unbroken-writes=2',
+        smoke: '--keys=2000 --rounds=1 --seconds=0.5 --unbroken-writes=0.5 --warmup=0.1',
         needs: ['redis', 'redis-cli'],
       },
     ],
@@ -31,7 +38,11 @@ export const PLAN: readonly Benchmark[] = [
     steps: [
       // Three rounds of 22 s, which include the flush that a busy tablet may put off for a minute.
       { command: 'latency mixed --rounds=1 --scale=0.36', smoke: '--scale=0.005', needs: ['redis', 'redis-cli'] },
-      { command: 'latency key-expiry cql-expiry warm-up --rounds=1', smoke: '--scale=0.002', needs: [] },
+      {
+        command: 'latency key-expiry cql-expiry warm-up connections --rounds=1',
+        smoke: '--scale=0.002',
+        needs: ['redis'],
+      },
     ],
   },
   {
@@ -50,7 +61,7 @@ export const PLAN: readonly Benchmark[] = [
     steps: [
       {
         command:
-          'cql --nodes=1 --only=insert,select,lookup,scan --rounds=3 --seconds=6 --flush-seconds=17 --start-seconds=3',
+          'cql --nodes=1 --only=insert,select,lookup,scan --tls=insert,select --rounds=3 --seconds=6 --flush-seconds=17 --start-seconds=3',
         smoke: '--rounds=1 --seconds=0.6 --flush-seconds=0.6 --start-seconds=0.2 --heap=512',
         needs: ['cassandra', 'java'],
       },
@@ -60,7 +71,7 @@ export const PLAN: readonly Benchmark[] = [
     name: 'sql',
     steps: [
       {
-        command: 'postgres reads full-pool mixed tpc-b capped --rounds=3 --seconds=2',
+        command: 'postgres tls reads full-pool mixed tpc-b capped --rounds=3 --seconds=2',
         smoke: '--rounds=1 --seconds=1 --scale=1',
         needs: ['postgres', 'pgbouncer', 'root'],
       },

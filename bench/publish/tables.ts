@@ -1,12 +1,12 @@
 /** The tables of docs/performance.md. Their rows are fixed here, so a row cannot drop out because of how it has turned out. */
 import { FOLKMOOT } from '../all/result.ts';
-import { type Cell, figure, once, ratio } from './cells.ts';
+import { type Cell, figure, once, ratio, since } from './cells.ts';
 
 /** Null leaves a cell empty. */
-type Row = readonly [title: string, ...cells: (Cell | null)[]];
+export type Row = readonly [title: string, ...cells: (Cell | null)[]];
 
 export interface Table {
-  /** The name of its marked block. */
+  /** The name of its marked block. Tables with the same one follow each other in it. */
   readonly block: string;
   readonly benchmark: string;
   readonly head: readonly string[];
@@ -14,10 +14,16 @@ export interface Table {
 }
 
 const DOORS = ['Redis', 'CQL', 'SQL'];
+const REDIS_PEERS = ['Redis', 'one Redis primary'];
 const GAP_DOORS = ['redis, cluster port', 'redis, single-endpoint port', 'cassandra', 'postgresql'];
 
 const ours = (row: string): Cell => figure(row, FOLKMOOT);
 const beside = (row: string, peer: string): Cell[] => [ours(row), figure(row, peer), ratio(row, FOLKMOOT, peer)];
+/** The servers' CPU time for a request, and its ratio to each peer's. */
+const cpuCells = (row: string, ...peers: string[]): Cell[] =>
+  since(2, [ours(`${row}, CPU`), ...peers.map((peer) => ratio(`${row}, CPU`, FOLKMOOT, peer))]);
+const rateAndCpu = (row: string, ...peers: string[]): Cell[] =>
+  since(2, [ours(row), ...peers.map((peer) => ratio(row, FOLKMOOT, peer)), ...cpuCells(row, ...peers)]);
 const atDoors = (row: string): Cell[] => DOORS.map((door) => figure(row, door));
 
 /** From the name of a figure's row to its title. */
@@ -25,9 +31,10 @@ function rows(titles: Readonly<Record<string, string>>, cellsOf: (row: string) =
   return Object.entries(titles).map(([row, title]) => [title, ...cellsOf(row)]);
 }
 
-function sql(title: string, row: string, way: string): Row {
+function sql(title: string, row: string, way: string, edition = 1): Row {
   const cpu = `${row}, CPU`;
-  return [title, figure(row, way), ratio(row, way, 'PgBouncer'), figure(cpu, way), figure(cpu, 'PgBouncer')];
+  const cells = [figure(row, way), ratio(row, way, 'PgBouncer'), figure(cpu, way), figure(cpu, 'PgBouncer')];
+  return [title, ...since(edition, cells)];
 }
 
 function scale(title: string, work: string, side: string): Row {
@@ -44,7 +51,15 @@ export const TABLES: readonly Table[] = [
   {
     block: 'redis',
     benchmark: 'redis',
-    head: ['requests a second', FOLKMOOT, '/ Redis Cluster', '/ one Redis primary'],
+    head: [
+      'requests a second',
+      FOLKMOOT,
+      '/ Redis Cluster',
+      '/ one Redis primary',
+      'CPU, µs',
+      '/ Redis Cluster',
+      '/ one Redis primary',
+    ],
     rows: [
       ...rows(
         {
@@ -57,16 +72,72 @@ export const TABLES: readonly Table[] = [
           zrank: 'ZRANK among a million members',
           bullmq: 'BullMQ jobs, where Redis waits for no replica',
         },
-        redisCells,
+        (row) => [...redisCells(row), ...cpuCells(row, ...REDIS_PEERS)],
       ),
-      ['memory of one copy of a million keys, in one run, MB', ...redisCells('million-set-p16, MB').map(once)],
+      ...rows(
+        {
+          'million-get-node': "GET by Node's own sockets",
+          'million-get-p16-node': "GET by Node's own sockets, pipeline 16",
+        },
+        (row) => rateAndCpu(row, ...REDIS_PEERS),
+      ),
+      [
+        'memory of one copy of a million keys, in one run, MB',
+        ...redisCells('million-set-p16, MB').map(once),
+        null,
+        null,
+        null,
+      ],
     ],
+  },
+  {
+    block: 'redis',
+    benchmark: 'redis',
+    head: [
+      'with TLS everywhere',
+      'requests a second',
+      '/ Redis Cluster',
+      '/ without TLS',
+      'CPU, µs',
+      '/ Redis Cluster',
+      '/ without TLS',
+    ],
+    rows: rows({ 'tls-get': 'GET', 'tls-set': 'SET, before a flush' }, (row) =>
+      rateAndCpu(row, 'Redis', `${FOLKMOOT} without TLS`),
+    ),
+  },
+  {
+    block: 'redis',
+    benchmark: 'redis',
+    head: ['one node, without replicas', 'requests a second', '/ one Redis', 'CPU, µs', '/ one Redis'],
+    rows: rows(
+      {
+        'one-get': 'GET',
+        'one-tls-get': 'GET with TLS',
+        'one-get-p16': 'GET, pipeline 16',
+        'one-tls-get-p16': 'GET with TLS, pipeline 16',
+        'one-set': 'SET, before a flush',
+        'one-tls-set': 'SET with TLS, before a flush',
+      },
+      (row) => rateAndCpu(row, 'one Redis'),
+    ),
+  },
+  {
+    block: 'redis',
+    benchmark: 'redis',
+    head: ['one client of one node, median, µs', FOLKMOOT, 'one Redis', 'ratio'],
+    rows: rows({ 'one-get-lone': 'GET', 'one-tls-get-lone': 'GET with TLS' }, (row) =>
+      since(2, beside(`${row}, median`, 'one Redis')),
+    ),
   },
   {
     block: 'single-endpoint',
     benchmark: 'redis',
-    head: ['requests a second', 'single endpoint', 'cluster port', 'ratio'],
-    rows: [['GET, pipeline 16', ...beside('single-get-p16', `${FOLKMOOT}, cluster port`)]],
+    head: ['requests a second', 'single endpoint', 'cluster port', 'ratio', 'CPU, µs', '/ cluster port'],
+    rows: rows({ 'single-get-p16': 'GET, pipeline 16' }, (row) => [
+      ...beside(row, `${FOLKMOOT}, cluster port`),
+      ...cpuCells(row, `${FOLKMOOT}, cluster port`),
+    ]),
   },
   {
     block: 'latency',
@@ -78,6 +149,14 @@ export const TABLES: readonly Table[] = [
         (what): Row => [`${what}, ms`, ours(`mixed: ${what}, ms`), ours(`mixed: ${what} of Redis, ms`)],
       ),
     ],
+  },
+  {
+    block: 'latency',
+    benchmark: 'latency',
+    head: ['memory of an idle connection, in one run, KB', FOLKMOOT, 'Redis'],
+    rows: rows({ plain: 'without TLS', 'with TLS': 'with TLS' }, (kind) =>
+      since(2, [ours(`connections: ${kind}, KB`), ours(`connections: ${kind}, of Redis, KB`)]).map(once),
+    ),
   },
   {
     block: 'stalls',
@@ -116,16 +195,30 @@ export const TABLES: readonly Table[] = [
   {
     block: 'cql',
     benchmark: 'cql',
-    head: ['statement', 'a second', '/ Cassandra', '99th percentile, ms', 'that of Cassandra'],
-    rows: rows(
-      {
-        select: 'SELECT of one row',
-        lookup: 'SELECT of one row by an index',
-        scan: 'SELECT of 100 rows from a token on',
-        insert: 'INSERT of one row',
-      },
-      (row) => [ours(row), ratio(row, FOLKMOOT, 'Cassandra'), ours(`${row}, p99`), figure(`${row}, p99`, 'Cassandra')],
-    ),
+    head: [
+      'statement',
+      'a second',
+      '/ Cassandra',
+      'CPU, µs',
+      '/ Cassandra',
+      '99th percentile, ms',
+      'that of Cassandra',
+    ],
+    rows: [
+      ...rows(
+        {
+          select: 'SELECT of one row',
+          lookup: 'SELECT of one row by an index',
+          scan: 'SELECT of 100 rows from a token on',
+          insert: 'INSERT of one row',
+        },
+        cqlCells,
+      ),
+      ...rows(
+        { 'select with TLS': 'SELECT of one row with TLS', 'insert with TLS': 'INSERT of one row with TLS' },
+        (row) => since(2, cqlCells(row)),
+      ),
+    ],
   },
   {
     block: 'sql',
@@ -134,6 +227,8 @@ export const TABLES: readonly Table[] = [
     rows: [
       sql("reads at the primary's node", 'Reads', "the primary's node"),
       sql('reads at another node', 'Reads', 'another node'),
+      sql("reads with TLS at the primary's node", 'Reads with TLS', "the primary's node", 2),
+      sql('reads with TLS at another node', 'Reads with TLS', 'another node', 2),
       sql('reads by 60 clients', 'Reads, 60 clients', "the primary's node"),
       sql("the read port of a standby's node", 'Reads', "read port, a standby's node"),
       sql('the same beside 100 commits a second', 'Reads beside 100 commits/s', "read port, a standby's node"),
@@ -285,7 +380,12 @@ export const TABLES: readonly Table[] = [
 ];
 
 function redisCells(row: string): Cell[] {
-  return [ours(row), ratio(row, FOLKMOOT, 'Redis'), ratio(row, FOLKMOOT, 'one Redis primary')];
+  return [ours(row), ...REDIS_PEERS.map((peer) => ratio(row, FOLKMOOT, peer))];
+}
+
+function cqlCells(row: string): Cell[] {
+  const [peer, p99] = ['Cassandra', `${row}, p99`];
+  return [ours(row), ratio(row, FOLKMOOT, peer), ...cpuCells(row, peer), ours(p99), figure(p99, peer)];
 }
 
 function storeCells(row: string): Cell[] {
