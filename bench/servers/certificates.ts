@@ -1,5 +1,6 @@
 /** The certificates of one side's servers. `folkmoot cert` makes those of the peers too, so all have the same kind of key. */
 import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -19,7 +20,9 @@ export class Certificates {
 
   /** Makes them in a new folder inside `parent`. */
   constructor(parent: string, hosts: readonly string[]) {
-    this.#folder = join(parent, 'certs');
+    mkdirSync(parent, { recursive: true });
+    // Never the name of an earlier round, since the loads remember certificates by their folder.
+    this.#folder = mkdtempSync(join(parent, 'certs-'));
     this.ca = join(this.#folder, 'ca.crt');
     this.client = join(this.#folder, 'client');
     execFileSync(process.execPath, [PROGRAM, 'cert', `--dir=${this.#folder}`, `--hosts=${[...new Set(hosts)]}`]);
