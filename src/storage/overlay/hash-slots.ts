@@ -11,6 +11,12 @@ const NO_SLOTS = new Int32Array(SLOT_WORDS);
 
 export const NO_SLOT = -1;
 
+/** Where a table keeps a record. */
+export interface RecordPlace {
+  words: Int32Array;
+  at: number;
+}
+
 export class HashSlots {
   size = 0;
   #slots = NO_SLOTS;

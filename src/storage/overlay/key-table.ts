@@ -7,7 +7,7 @@
 import { threshold } from '../../base/thresholds.ts';
 import { viewOf } from '../../base/view-of.ts';
 import type { ByteKey } from '../ordered-store.ts';
-import { HashSlots, NO_SLOT } from './hash-slots.ts';
+import { HashSlots, NO_SLOT, type RecordPlace } from './hash-slots.ts';
 import { type HashedKey, wordsOf } from './hashed-key.ts';
 
 /** What `find` gives for a key that is not there. */
@@ -27,7 +27,6 @@ const COPY_STEP_BYTES = threshold('storage.copy-step', 512 * 1024, 16 * 1024);
 const WORD_BYTES = 4;
 const WORDS_MIN = 64;
 const POINTER_BYTES = 8;
-const USUAL_RECORD_WORDS = 12;
 
 const NO_RECORDS = new Int32Array(0);
 const NO_BYTES = Buffer.alloc(0);
@@ -112,13 +111,11 @@ export class KeyTable {
     return this.#slots.touch(hash);
   }
 
-  /** The same for the record that `find` will look at first, which may lie across two lines of the cache. */
-  touchRecord(hash: number): number {
-    const cell = this.#slots.firstAddress(hash);
-    const records = this.#records;
-    return cell === NO_CELL
-      ? 0
-      : (records[cell] as number) ^ (records[Math.min(cell + USUAL_RECORD_WORDS, this.end) - 1] as number);
+  /** Tells where `find` will look first, without looking there. False if nowhere. */
+  locate(hash: number, place: RecordPlace): boolean {
+    place.words = this.#records;
+    place.at = this.#slots.firstAddress(hash);
+    return place.at !== NO_CELL;
   }
 
   /** Adds a key that is not there, without a value. */

@@ -25,6 +25,7 @@ import type { ByteKey, KeyRange, OrderedStore, Visitor } from '../ordered-store.
 import { walkWriteBatch } from '../write-batch.ts';
 import { FlushSet } from './flush-set.ts';
 import { Generation } from './generation.ts';
+import type { RecordPlace } from './hash-slots.ts';
 import { HashedKey } from './hashed-key.ts';
 import { type CellRange, MergedCells, NO_RANGES } from './merged-cells.ts';
 import { PendingBatch } from './pending-batch.ts';
@@ -148,10 +149,12 @@ export class Overlay {
     return this.#young.table.touchSlot(hash) ^ (this.#frozen?.table.touchSlot(hash) ?? 0) ^ this.#cache.touchSlot(hash);
   }
 
-  /** The second. */
-  touchRecords(hash: number): number {
+  /** The second: where the key's record most likely is. False if it has none. */
+  locate(hash: number, place: RecordPlace): boolean {
     return (
-      this.#young.table.touchRecord(hash) ^ (this.#frozen?.table.touchRecord(hash) ?? 0) ^ this.#cache.touchRecord(hash)
+      this.#young.table.locate(hash, place) ||
+      this.#frozen?.table.locate(hash, place) ||
+      this.#cache.locate(hash, place)
     );
   }
 

@@ -13,6 +13,7 @@
  */
 
 import type { ByteKey, OrderedStore, Visitor } from '../ordered-store.ts';
+import type { RecordPlace } from './hash-slots.ts';
 import type { HashedKey } from './hashed-key.ts';
 import type { RangeSet } from './range-set.ts';
 import { RunCache, type RunMemory } from './run-cache.ts';
@@ -65,8 +66,8 @@ export class ReadCache {
     return this.#values.touchSlot(hash);
   }
 
-  touchRecord(hash: number): number {
-    return this.#values.touchRecord(hash);
+  locate(hash: number, place: RecordPlace): boolean {
+    return this.#values.locate(hash, place);
   }
 
   /** For a look ahead of the read, which would otherwise count as a second hit. */

@@ -6,13 +6,12 @@
  * The mark is the value's length in bytes plus one, or 0 for a key that the store does not have. It is inverted when the record is removed.
  */
 import { viewOf } from '../../base/view-of.ts';
-import { HashSlots, NO_SLOT } from './hash-slots.ts';
+import { HashSlots, NO_SLOT, type RecordPlace } from './hash-slots.ts';
 import { HashedKey, wordsOf } from './hashed-key.ts';
 import type { RangeSet } from './range-set.ts';
 
 const KEY = 1;
 const WORD_BYTES = 4;
-const CACHE_LINE_WORDS = 16;
 /** A record's slot, with its share of the empty ones. */
 const SLOT_BYTES = 16;
 /** An address is the number of a block, from 1, and a place in it. */
@@ -118,13 +117,13 @@ export class ValueCache {
     return this.#slots.touch(hash);
   }
 
-  /** The same for the beginning of the record that `get` will look at first. */
-  touchRecord(hash: number): number {
+  /** As `KeyTable.locate`. */
+  locate(hash: number, place: RecordPlace): boolean {
     const address = this.#slots.firstAddress(hash);
-    if (address === 0) return 0;
-    const { words, used } = this.#blockOf(address);
-    const at = address & PLACE_MASK;
-    return (words[at] as number) ^ (words[Math.min(at + CACHE_LINE_WORDS, used - 1)] as number);
+    if (address === 0) return false;
+    place.words = this.#blockOf(address).words;
+    place.at = address & PLACE_MASK;
+    return true;
   }
 
   /** For a key that is not here. Key and value together fit into the largest block. */
