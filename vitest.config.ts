@@ -93,7 +93,9 @@ export default defineConfig({
         },
       },
       { test: { name: 'unit-alone', include: ALONE, environment: 'node', expect, testTimeout: 120_000 } },
-      { test: { name: 'portable-sockets', include: OVER_SOCKETS, setupFiles: [PORTABLE], expect, testTimeout: 120_000 } },
+      {
+        test: { name: 'portable-sockets', include: OVER_SOCKETS, setupFiles: [PORTABLE], expect, testTimeout: 120_000 },
+      },
       {
         test: {
           name: 'sim',

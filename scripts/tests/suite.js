@@ -57,7 +57,8 @@ const RELEASE = inFolders({
   'test/backup': 'distance full-bucket histories',
   'test/cluster': 'addresses growth repeated-writes sites',
   'test/cql': 'drivers gocql python',
-  'test/operations': 'console-operations deploy-chart deploy-image.release drill findings many-connections.release monitoring verify',
+  'test/operations':
+    'console-operations deploy-chart deploy-image.release drill findings many-connections.release monitoring verify',
   'test/package': 'applications.release examples old-node',
   'test/postgres-gateway': 'keycloak',
   'test/postgres-servers': 'extensions groups-faults slot-failover upgrade',

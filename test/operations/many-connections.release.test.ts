@@ -35,7 +35,8 @@ test.runIf(process.platform === 'linux')(
     const [{ host, ports, pid }] = cluster.nodes as [ClusterNode];
     const secureContext = createSecureContext({ ca: readFileSync(cluster.ca as string) });
     const descriptors = (): number => readdirSync(`/proc/${pid}/fd`).length;
-    const resident_bytes = (): number => 1_024 * Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+    const resident_bytes = (): number =>
+      1_024 * Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
     const before = descriptors();
     const sizes: number[] = [];
     for (let round = 0; round < ROUNDS; round += 1) {
