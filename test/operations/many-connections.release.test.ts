@@ -51,7 +51,6 @@ test.runIf(process.platform === 'linux')(
       await Promise.all(Array.from({ length: AT_ONCE }, work));
       sizes.push(resident_bytes());
     }
-    console.log(`resident MB after each round: ${sizes.map((bytes) => Math.round(bytes / 1_048_576)).join(' ')}`);
     await expect.poll(descriptors).toBeLessThanOrEqual(before + 2);
     expect(Math.min(...sizes.slice(-3)) - Math.max(...sizes.slice(0, 3))).toBeLessThan(GROWTH_BYTES_MAX);
     expect((await cluster.status()).sockets?.backend).toBe(process.arch === 'x64' ? 'batched' : 'portable');
