@@ -38,6 +38,7 @@ type LinkedSocket = Socket & { readonly [LINK]: BatchedLink };
 const own = Socket.prototype as Required<Socket>;
 /** What a stream names as the encoding of a chunk that is no text. */
 const AS_BYTES = 'buffer' as BufferEncoding;
+const NOTHING = Buffer.alloc(0);
 
 export class BatchedLink extends Link<Socket> implements Reader, Sender, Wire {
   /** Negative until the socket is connected. */
@@ -45,8 +46,8 @@ export class BatchedLink extends Link<Socket> implements Reader, Sender, Wire {
   parcel = NO_PARCEL;
   turn = 0;
   readonly #poller: Poller;
-  /** What the kernel has not taken of the outbox, and libuv has now. */
-  #keptBytes = 0;
+  /** Writes that libuv has now, of what the kernel has not taken from the outbox. */
+  #queued = 0;
   /** Such bytes, on their way through the socket's `write`. */
   #rest: Buffer | undefined;
   #hasEnded = false;
@@ -64,16 +65,19 @@ export class BatchedLink extends Link<Socket> implements Reader, Sender, Wire {
       const link = this[LINK];
       if (chunk === link.#rest) link.#queue(chunk, done);
       else if (link.#tls !== undefined) link.#seal([{ chunk, encoding }], done);
+      // An empty write does not show in `writableLength`, so the link has to count it.
+      else if (this.writableLength === 0) link.#queue(NOTHING, done);
       else {
-        if (this.writableLength > 0) link.flush();
+        link.flush();
         own._write.call(this, chunk, encoding, done);
       }
     },
     _writev(this: LinkedSocket, pieces: Piece[], done: WriteCallback): void {
       const link = this[LINK];
       if (link.#tls !== undefined) link.#seal(pieces, done);
+      else if (this.writableLength === 0) link.#queue(NOTHING, done);
       else {
-        if (this.writableLength > 0) link.flush();
+        link.flush();
         own._writev.call(this, pieces, done);
       }
     },
@@ -102,7 +106,7 @@ export class BatchedLink extends Link<Socket> implements Reader, Sender, Wire {
     stopReading(this.socket);
     this.descriptor = descriptorOf(this.socket);
     this.#read();
-    if (this.#tls !== undefined) this.#open(Buffer.alloc(0), 0, 0);
+    if (this.#tls !== undefined) this.#open(NOTHING, 0, 0);
   }
 
   get encryption(): Encryption | undefined {
@@ -180,7 +184,7 @@ export class BatchedLink extends Link<Socket> implements Reader, Sender, Wire {
   // --- output
 
   get isBehind(): boolean {
-    return this.#keptBytes > 0;
+    return this.#queued > 0;
   }
 
   protected take(bytes: Uint8Array, length: number): number {
@@ -214,11 +218,11 @@ export class BatchedLink extends Link<Socket> implements Reader, Sender, Wire {
 
   #queue(rest: Buffer, done?: WriteCallback): void {
     this.#rest = undefined;
-    this.#keptBytes += rest.length;
+    this.#queued += 1;
     own._write.call(this.socket, rest, AS_BYTES, (error) =>
       // Node may call back at once, in the middle of the outbox's work.
       process.nextTick(() => {
-        this.#keptBytes -= rest.length;
+        this.#queued -= 1;
         if (error) this.socket.destroy(error);
         else this.#sealOn();
         done?.(error);

@@ -17,6 +17,7 @@ export class KeyRun {
   readonly #overlays: (Overlay | undefined)[];
   readonly #values: (Buffer | null | undefined)[];
   readonly #places: readonly RecordPlace[];
+  readonly #areHits: boolean[];
   #count = 0;
   /** The sum of what was touched. The compiler would drop a load whose result goes nowhere. */
   touched = 0;
@@ -25,6 +26,7 @@ export class KeyRun {
     this.#keys = Array.from({ length: keys_max }, () => new HashedKey(RUN_KEY_BYTES_MAX));
     this.#overlays = new Array(keys_max).fill(undefined);
     this.#values = new Array(keys_max).fill(undefined);
+    this.#areHits = new Array(keys_max).fill(false);
     this.#places = this.#keys.map(() => ({ words: NO_WORDS, at: 0 }));
   }
 
@@ -54,15 +56,18 @@ export class KeyRun {
       touched ^= (words[at] as number) ^ (words[Math.min(at + CACHE_LINE_WORDS, words.length - 1)] as number);
     }
     for (let at = 0; at < count; at += 1) {
-      const value = (overlays[at] as Overlay).getSettled(keys[at] as HashedKey);
+      const overlay = overlays[at] as Overlay;
+      const value = overlay.getSettled(keys[at] as HashedKey);
       this.#values[at] = value;
+      this.#areHits[at] = value !== undefined && overlay.askedCache;
       if (value && value.length > 0) touched ^= (value[0] as number) ^ (value[value.length - 1] as number);
     }
     this.touched = touched;
   }
 
-  /** As `Overlay.getSettled`. It holds until anything is written. */
-  valueAt(index: number): Buffer | null | undefined {
+  /** As `Overlay.getSettled`. It holds until anything is written, and counts as used from now on. */
+  take(index: number): Buffer | null | undefined {
+    if (this.#areHits[index]) this.#overlays[index]?.countCacheHit();
     return this.#values[index];
   }
 

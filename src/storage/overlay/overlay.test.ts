@@ -500,7 +500,7 @@ class Model {
     for (const key of keys) RUN.add(this.overlay).ofParts(bytes(key[0] ?? ''), bytes(key), 1, key.length);
     RUN.lookUp();
     const wrong = keys.filter((key, at) => {
-      const found = RUN.valueAt(at);
+      const found = RUN.take(at);
       const value = text(found ?? undefined);
       return found !== undefined && (value !== this.newest.get(key) || value !== this.applied.get(key));
     });

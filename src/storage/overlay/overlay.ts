@@ -45,6 +45,8 @@ const sought = new HashedKey();
 export class Overlay {
   /** The highest sequence of a batch in flight that a "newest" read has rested on. The caller sets it back to 0. */
   dependsOn = 0;
+  /** The last lookup in memory has gone down to the read cache. */
+  askedCache = false;
   /** The replica has left this node: the store below may have lost any of its keys. */
   isClosed = false;
   /** For the data of this tablet's log entries. */
@@ -126,6 +128,7 @@ export class Overlay {
 
   #applied(key: ByteKey, hashed: HashedKey): Buffer | undefined {
     const seen = this.#inMemory(hashed);
+    if (seen !== undefined && this.askedCache) this.#cache.countHit();
     if (seen !== undefined) return seen ?? undefined;
     const value = this.#store.get(key);
     this.#cache.add(key, hashed, value ?? null);
@@ -136,12 +139,18 @@ export class Overlay {
   #inMemory(key: HashedKey): Buffer | null | undefined {
     let seen = this.#young.get(key);
     if (seen === undefined) seen = this.#frozen?.get(key);
-    return seen === undefined ? this.#cache.get(key) : seen;
+    this.askedCache = seen === undefined;
+    return seen === undefined ? this.#cache.peek(key) : seen;
   }
 
   /** The newest value, or null for none. Undefined where the store has to be asked, or a write in flight may concern the key. */
   getSettled(key: HashedKey): Buffer | null | undefined {
     return this.#inFlightRanges.length > 0 || this.#pending.mayHave(key.hash) ? undefined : this.#inMemory(key);
+  }
+
+  /** What `getSettled` has found in the read cache was used. */
+  countCacheHit(): void {
+    this.#cache.countHit();
   }
 
   /** The first step of a run of lookups (key-run.ts). The result means nothing. */
@@ -175,7 +184,9 @@ export class Overlay {
   prefetch(key: ByteKey): boolean {
     const hashed = sought.of(key);
     const isHere =
-      this.#young.get(hashed) !== undefined || this.#frozen?.get(hashed) !== undefined || this.#cache.has(hashed);
+      this.#young.get(hashed) !== undefined ||
+      this.#frozen?.get(hashed) !== undefined ||
+      this.#cache.peek(hashed) !== undefined;
     return this.isClosed || this.coldReads.prefetch(isHere ? null : key);
   }
 

@@ -2,12 +2,13 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MemoryStore } from '../memory-store.test-support.ts';
 import { HashedKey } from './hashed-key.ts';
+import { Overlay } from './overlay.ts';
 import { RangeSet } from './range-set.ts';
 import { type ReadCache, ReadCachePool } from './read-cache.ts';
 
 const value = Buffer.from('value');
 const hashed = new HashedKey();
-const get = (cache: ReadCache, key: string) => cache.get(hashed.of(key));
+const get = (cache: ReadCache, key: string) => cache.peek(hashed.of(key));
 const add = (cache: ReadCache, key: string, bytes: Buffer) => get(cache, key) ?? cache.add(key, hashed, bytes);
 
 describe('a read cache', () => {
@@ -23,9 +24,9 @@ describe('a read cache', () => {
 
   it('counts hits and misses, but no look ahead', () => {
     const pool = new ReadCachePool(3_400);
-    const cache = pool.open();
-    for (let i = 0; i < 3; i++) add(cache, 'key', value);
-    expect([cache.has(hashed.of('key')), cache.has(hashed.of('other'))]).toEqual([true, false]);
+    const overlay = new Overlay(new MemoryStore(), 0, pool.open());
+    for (let i = 0; i < 3; i++) overlay.getApplied('key');
+    expect([overlay.getSettled(hashed.of('key')), overlay.getSettled(hashed.of('other'))]).toEqual([null, undefined]);
     expect([pool.hits, pool.misses]).toEqual([2, 1]);
   });
 

@@ -55,11 +55,14 @@ export class ReadCache {
   }
 
   /** Shared with every other reader: not to be changed. Null for a key that the store is known not to have. */
-  get(key: HashedKey): Buffer | null | undefined {
+  peek(key: HashedKey): Buffer | null | undefined {
     this.#isRead = true;
-    const value = this.#values.get(key);
-    if (value !== undefined) this.#pool.hits += 1;
-    return value;
+    return this.#values.get(key);
+  }
+
+  /** What `peek` has found was used. A look ahead of the read does not count. */
+  countHit(): void {
+    this.#pool.hits += 1;
   }
 
   touchSlot(hash: number): number {
@@ -68,12 +71,6 @@ export class ReadCache {
 
   locate(hash: number, place: RecordPlace): boolean {
     return this.#values.locate(hash, place);
-  }
-
-  /** For a look ahead of the read, which would otherwise count as a second hit. */
-  has(key: HashedKey): boolean {
-    this.#isRead = true;
-    return this.#values.get(key) !== undefined;
   }
 
   /** `value` is what the store has for `key`, which the cache does not have. */

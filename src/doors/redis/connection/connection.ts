@@ -129,6 +129,8 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
   #subscriptions: Subscriptions | undefined;
   /** A request that is held back, until it is taken. */
   #held: Request | undefined;
+  /** It is a read that a run could not answer. */
+  #isHeldRefused = false;
   #heldBy: 'pause' | 'order' | undefined;
   /** As it was after the requests at hand had arrived. */
   #lease: LeaseState = 'held';
@@ -303,6 +305,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
         const request = this.#held ?? this.#parser.next();
         if (request === undefined) break;
         this.#held = undefined;
+        this.#isHeldRefused = false;
         this.#dispatchOrRefuse(request);
         if (this.order.waitsForTurn) this.#waitForTurn();
       }
@@ -322,7 +325,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
   #readsAtOnce(): boolean {
     if (this.#replies.head !== undefined || this.#lease !== 'held' || this.isLoading || !this.authenticated)
       return false;
-    if (!this.#mayTake() || this.order.waitsForTurn) return false;
+    if (!this.#mayTake() || this.order.waitsForTurn || this.#isHeldRefused) return false;
     if (this.#transaction.active || this.isSilent || this.isListening || this.tracked !== undefined) return false;
     return this.door.monitors.size === 0 && this.door.clients.pauseMode === 'none';
   }
@@ -382,8 +385,9 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
     this.#sent(bytes);
   }
 
-  takeBack(request: Request, position: number): void {
+  takeBack(request: Request, position: number, isRefused: boolean): void {
     this.#held = request;
+    this.#isHeldRefused = isRefused;
     this.#parser.goBackTo(position);
   }
 

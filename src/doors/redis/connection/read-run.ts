@@ -44,8 +44,8 @@ export interface RunReader extends ReplyOwner, Pick<ClientConnection, 'physicalD
   offerReads(lease: LeaseState): void;
   /** `last`: the command of the last one. `bytes`: of their replies. */
   readsAnswered(count: number, last: Command, bytes: number): void;
-  /** The first read that was not answered, with the position that it was added with. */
-  takeBack(request: Request, position: number): void;
+  /** The first read that was not answered, with the position that it was added with. `isRefused`: another run would not answer it either. */
+  takeBack(request: Request, position: number, isRefused: boolean): void;
   /** Takes what is left of its input. */
   goOn(): void;
 }
@@ -149,29 +149,29 @@ export class ReadRun {
     }
   };
 
-  /** Its first read is answered also when the turn's budget is spent. */
   #answerOf(reader: RunReader, first: number, end: number): void {
     const output = this.#output;
     const { turn } = this.#door.executor;
     this.#read.resp3 = reader.resp3;
-    // The replies of the one before have been sent since.
-    this.#read.follows = false;
     output.begin(reader.link);
     let at = first;
-    while (at < end && this.#answerOne(reader, this.#reads[at] as Read)) {
-      at += 1;
-      if (turn.isSpent || (output.hasSent && reader.awaitsClient)) break;
+    let isRefused = false;
+    for (; at < end && !turn.isSpent && !(output.hasSent && reader.awaitsClient); at += 1) {
+      // Sending is no part of the next command's time.
+      if (at === first || output.hasSent) this.#read.follows = false;
+      isRefused = !this.#answerOne(reader, this.#reads[at] as Read);
+      if (isRefused) break;
     }
     const bytes = output.end();
     const left = this.#reads[at];
-    if (at < end && left !== undefined) reader.takeBack(left.request, left.position);
+    if (at < end && left !== undefined) reader.takeBack(left.request, left.position, isRefused);
     if (at > first) reader.readsAnswered(at - first, this.#reads[at - 1]?.command as Command, bytes);
   }
 
   #answerOne(reader: RunReader, { command, request, slot, key }: Read): boolean {
     const { statistics } = this.#door;
     const read = this.#read;
-    read.keyValue = key === NO_KEY ? undefined : this.#keys.valueAt(key);
+    read.keyValue = key === NO_KEY ? undefined : this.#keys.take(key);
     if (command === undefined || !read.answer(reader, command, request, slot)) return false;
     command.calls += 1;
     if (statistics.monitor.isSampled()) this.#sample(command, request);
