@@ -24,6 +24,7 @@ import type { ClusterView } from './view.ts';
  *  - Readings of monotonic clocks between nodes (`Service.redisClock`), by which a missing receipt proves that a forwarded write has not
  *    happened. A node of 0.6 would not answer the call, nor send its reading with the receipts.
  *  - The catalog request `REQUIRE_LOGINS`, which a metadata leader of 0.6 would answer without turning logins on.
+ *  - Pages of hashes, sets and sorted sets (doors/redis/collections/page-layout.ts), in which a node of 0.6 would find no members.
  *  - A fifth argument of `@IMPORT`, with the producers of a stream, which a leader of 0.6 would refuse.
  *  - Renewals of a backup's claim under new names (backup/repository/writer-lease.ts), whose end a backup of 0.6 would never see.
  *  - `user doors` for one door, which a node of 0.6 would not enforce. ACL SETUSER stores `Role.door` also at version 6, since 0.6 keeps

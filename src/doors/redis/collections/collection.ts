@@ -1,6 +1,6 @@
 /**
  * What hashes, sets, sorted sets and lists have in common: a metadata value that holds either all elements, packed, or
- * an id below which each element is an entry of its own. Only a list puts several into one (list-pages.ts).
+ * an id below which they lie in pages (large-part.ts).
  *
  *   open (the type's own function) -> read, change -> save once
  *
@@ -8,23 +8,22 @@
  *  1. A collection without elements is not there: `save` removes its key.
  *  2. Small collections become large when they pass a limit, at the change that passes it; never the other way round.
  *  3. All changes of a large collection but its metadata are written at once; nothing is right before `save`.
- *  4. The counted index counts the elements of the order that the type names, all of them.
+ *  4. Hashes, sets and sorted sets get pages from cluster version 7 on. One that has none is converted a little with each `save`.
  */
 
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
-import { expireOf, hasFlag, headerBytes, ValueFlag, type ValueType, writeHeader } from '../keys/value.ts';
+import { expireOf, hasFlag, headerBytes, ValueFlag, ValueType, writeHeader } from '../keys/value.ts';
 import { COPY_BYTES_MAX } from './copy.ts';
-import { CountedIndex, type Weights } from './counted-index.ts';
-import { ElementSpace } from './element-space.ts';
-import { IndexTree } from './index-cache.ts';
+import { LargePart } from './large-part.ts';
 import type { CollectionLimits } from './limits.ts';
 import { PackedElements } from './packed-elements.ts';
+import { valueWithLayout } from './page-layout.ts';
 import {
   type Encoding,
   encodingOfCollection,
   headBytes,
   LARGE_BYTES,
-  type LargeHead,
   readLargeHead,
   writeHead,
   writeLargeHead,
@@ -33,6 +32,8 @@ import {
 export interface CollectionContext {
   readonly keyspace: Keyspace;
   readonly limits: CollectionLimits;
+  /** Left out by whoever makes no collection: the form of those that it changes then stays. */
+  hasVersion?(version: ClusterVersion): boolean;
 }
 
 /** Tidying walks over the whole collection, which is not worth it for less than this part. */
@@ -40,81 +41,9 @@ const DEFERRED_PART_MIN = 1 / 512;
 /** To read so many bytes costs as much as to visit an element. */
 const VISIT_BYTES = 1_024;
 
-/** What the index has to know where an entry holds several elements. */
-export interface Paging extends Weights {
-  /** All entries lie between these, which the metadata has. */
-  bounds(): readonly [floor: string, ceiling: string];
-  /** Whether the bounds lead straight to the entries at the ends. Otherwise tombstones may lie between. */
-  hasTightBounds(): boolean;
-}
-
-/** The elements of a large collection. */
-export class LargePart {
-  readonly id: string;
-  readonly space: ElementSpace;
-  bytes: number;
-  expiring: number;
-  /** Of a list with packed pages, which sets it before `index` is used. */
-  paging: Paging | undefined;
-  readonly #keyspace: Keyspace;
-  readonly #slot: number;
-  readonly #order: string;
-  readonly #head: LargeHead;
-  /** The metadata that it was found by; undefined for a collection that is made now. */
-  readonly #raw: Buffer | undefined;
-  #tree: IndexTree | undefined;
-  #index: CountedIndex | undefined;
-
-  constructor(keyspace: Keyspace, slot: number, order: string, head: LargeHead, raw?: Buffer) {
-    this.id = head.id;
-    this.space = new ElementSpace(keyspace.transaction, slot, head.id);
-    this.bytes = head.bytes;
-    this.expiring = head.expiring;
-    this.#keyspace = keyspace;
-    this.#slot = slot;
-    this.#order = order;
-    this.#head = head;
-    this.#raw = raw;
-  }
-
-  get count(): number {
-    return this.#index === undefined ? this.#head.count : this.#index.count;
-  }
-
-  get levels(): number {
-    return this.#index === undefined ? this.#head.levels : this.#index.levels;
-  }
-
-  /** Most commands need none. */
-  get index(): CountedIndex {
-    if (this.#index !== undefined) return this.#index;
-    const { id, count, levels } = this.#head;
-    const raw = this.#raw;
-    const { paging } = this;
-    const isCached = raw !== undefined && this.#isWorthCaching;
-    this.#tree = isCached ? this.#keyspace.indexes.open(this.#slot, id, raw) : new IndexTree(undefined);
-    if (paging !== undefined) this.#tree.narrow(...paging.bounds());
-    this.#index = new CountedIndex(this.space, this.#tree, this.#order, count, levels, paging);
-    return this.#index;
-  }
-
-  /** Without levels, a tree knows only the ends. */
-  get #isWorthCaching(): boolean {
-    return this.levels > 0 || !this.paging?.hasTightBounds();
-  }
-
-  /** All that was changed is written, and `value` is the metadata from now on. */
-  saved(value: Buffer): void {
-    if (!this.#isWorthCaching) return;
-    const { indexes } = this.#keyspace;
-    if (this.#tree !== undefined) indexes.save(this.#slot, this.id, this.#tree, value);
-    else if (this.#raw !== undefined) indexes.saveUntouched(this.#slot, this.id, this.#raw, value);
-  }
-}
-
 export interface CollectionTraits {
   readonly type: ValueType;
-  /** What the counted index counts. */
+  /** What has ranks. */
   readonly order: string;
   /** Of a new collection. */
   readonly encoding: Encoding;
@@ -136,6 +65,7 @@ export abstract class Collection {
   /** Means nothing once it is large, except in a list. */
   protected packed: PackedElements;
   readonly #traits: CollectionTraits;
+  readonly #host: CollectionContext;
 
   protected constructor(
     host: CollectionContext,
@@ -150,6 +80,7 @@ export abstract class Collection {
     this.limits = host.limits;
     this.raw = raw;
     this.#traits = traits;
+    this.#host = host;
     this.packed = new PackedElements(raw, traits.texts, traits.tailBytes);
     this.expire_ms = raw === undefined ? 0 : expireOf(raw);
     this.encoding = raw === undefined ? traits.encoding : encodingOfCollection(raw);
@@ -208,7 +139,12 @@ export abstract class Collection {
       levels: 0,
       expiring: 0,
     });
+    if (this.#getsPages) this.large.layout.pages = 1;
     return this.large;
+  }
+
+  get #getsPages(): boolean {
+    return this.#traits.type !== ValueType.list && this.#host.hasVersion?.(ClusterVersion.v0_7) === true;
   }
 
   /** Forgets all elements of a large collection, which the background removes, for a new start with others. */
@@ -231,7 +167,7 @@ export abstract class Collection {
 
   /** A buffer for the metadata of a large collection, whose first `headEnd` bytes the caller fills. */
   protected largeValue(headEnd: number): Buffer {
-    return Buffer.allocUnsafe(headEnd);
+    return valueWithLayout(headEnd, (this.large as LargePart).layout);
   }
 
   /** Writes the metadata, or removes the key when no element is left. */
@@ -242,6 +178,7 @@ export abstract class Collection {
       if (this.raw !== undefined) keyspace.remove(this.slot, this.key);
       return;
     }
+    if (large !== undefined && this.#getsPages) large.convertSome();
     const value = this.#metadata();
     large?.saved(value);
     keyspace.put(this.slot, this.key, value, this.expire_ms);

@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { assert } from '../../../base/assert.ts';
 import { Prng } from '../../../base/prng.ts';
 import { shrinkThresholds } from '../../../base/thresholds.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { openTransaction } from '../../../tablet/transactions.test-support.ts';
-import { CountedIndex, FAN_MAX, LEAF_MAX } from './counted-index.ts';
+import { CountedIndex, LEAF_MAX } from './counted-index.ts';
+import { FAN_MAX } from './counted-tree.ts';
 import { ElementSpace } from './element-space.ts';
 import { IndexTree } from './index-cache.ts';
 
@@ -17,8 +17,6 @@ class Pair {
   readonly index: CountedIndex;
   model: string[] = [];
   writes = 0;
-  /** So many were made without a look at whole blocks. */
-  moves = 0;
 
   constructor() {
     const transaction = openTransaction();
@@ -62,19 +60,9 @@ class Pair {
 
   /** As a score is changed. */
   move(from: string, to: string): void {
-    const at = this.model.indexOf(from);
-    if (at < 0 || this.model.includes(to)) return;
-    this.model.splice(at, 1);
-    this.space.delete(`s${from}`);
-    if (this.index.moved(from, to)) this.moves += 1;
-    else {
-      this.index.removed(from);
-      this.insert(to);
-      return;
-    }
-    this.model.push(to);
-    this.model.sort();
-    this.space.put(`s${to}`, EMPTY);
+    if (!this.model.includes(from) || this.model.includes(to)) return;
+    this.remove(from);
+    this.insert(to);
   }
 
   build(keys: readonly string[]): void {
@@ -83,7 +71,7 @@ class Pair {
     this.index.build(this.model);
   }
 
-  /** The invariants at the head of counted-index.ts, and agreement with the model at a few places. */
+  /** The invariants at the head of counted-tree.ts, and agreement with the model at a few places. */
   check(): void {
     const { model, index } = this;
     expect(index.count).toBe(model.length);
@@ -117,7 +105,6 @@ class Pair {
     }
     expect(index.end(false)).toBe(model[0]);
     expect(index.end(true)).toBe(model[model.length - 1]);
-    for (const [rank, key] of model.entries()) assert(index.rankOf(key, true) === rank, 'fingerprints give the rank');
     // What the tree in memory says, and what the entries say.
     for (const reader of [
       index,
@@ -144,7 +131,6 @@ const key = fc.oneof(
 
 describe('the counted index', () => {
   test('agrees with an array under random insertions, removals and moves in runs', async () => {
-    let moves = 0;
     const kind = fc.constantFrom('insert', 'remove', 'move');
     const run = fc.record({ kind, keys: fc.array(key, { minLength: 1, maxLength: 400 }) });
     await fc.assert(
@@ -161,11 +147,9 @@ describe('the counted index', () => {
           }
           pair.check();
         }
-        moves += pair.moves;
       }),
       { numRuns: 60 },
     );
-    expect(moves).toBeGreaterThan(100);
   });
 
   test.each(['ascending', 'descending', 'random'])('grows to several levels and shrinks to nothing, %s', (order) => {
@@ -216,17 +200,15 @@ describe('the counted index', () => {
     }
   });
 
-  test('knows the ranks in blocks that are asked for again, but for equal fingerprints, and follows a move within one', () => {
+  test('does not read its levels again after a range is deleted, which would pass all that was deleted before', () => {
     const pair = new Pair();
-    pair.build(Array.from({ length: 20_000 }, (_, index) => String(hash(`${index}`))));
-    const ranksAreRight = () => pair.model.every((each, rank) => pair.index.rankOf(each, true) === rank);
-    expect(ranksAreRight()).toBe(true);
-    const [counts, scans] = [vi.spyOn(pair.space, 'count'), vi.spyOn(pair.space, 'scan')];
-    expect([ranksAreRight(), scans.mock.calls.length]).toEqual([true, 0]);
-    expect(counts.mock.calls.length).toBeGreaterThan(0);
-    expect(counts.mock.calls.length).toBeLessThan(100);
-    pair.move(pair.model[10] as string, `${pair.model[20]}x`);
-    expect(ranksAreRight()).toBe(true);
+    pair.build(Array.from({ length: 20_000 }, (_, index) => index.toString().padStart(6, '0')));
+    const scan = vi.spyOn(pair.space, 'scan');
+    for (let count = 20_000; count > 200; count -= 200) pair.index.deleteRanks(count - 200, count);
+    const ofLevels = scan.mock.calls.filter(([lo]) => lo.startsWith('i')).map(([lo]) => lo);
+    expect(ofLevels).toEqual([...new Set(ofLevels)]);
+    pair.model.length = 200;
+    pair.check();
   });
 
   test('writes a few counters for an insertion, whatever the size', () => {

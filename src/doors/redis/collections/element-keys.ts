@@ -3,9 +3,11 @@
  *
  *   'd' | hash u48 | member  -> hash: field data; set: member data; sorted set: score and member data
  *   's' | score 8 | member   -> sorted set: the order by score and member
+ *   'p' | bucket u32         -> a page of 'd' entries, without their first char (member-pages.ts); since cluster version 7
+ *   'q' | separator          -> the same for 's' entries (score-pages.ts)
  *   'l' | position           -> list: a page (list-pages.ts)
  *   'x' | expire_ms u64 | hash u48 | member -> hash: the order in which fields expire
- *   'i' | level | separator  -> counted-index.ts
+ *   'i' | level | separator  -> counted-tree.ts
  *   'c'                      -> list-bytes.ts, stale-members.ts
  *
  * The hash in front of a member makes the order of 'd' one that SCAN commands can name in a number: a cursor is the hash
@@ -20,9 +22,17 @@ import { assert } from '../../../base/assert.ts';
 import { ELEMENT_BYTES_MAX } from '../keys/key-layout.ts';
 import { scanHashHalves } from '../keys/scan-hash.ts';
 
-export const Order = { member: 'd', score: 's', position: 'l', expiry: 'x' } as const;
+export const Order = {
+  member: 'd',
+  score: 's',
+  position: 'l',
+  expiry: 'x',
+  index: 'i',
+  memberPage: 'p',
+  scorePage: 'q',
+} as const;
 /** The first char after each order. */
-export const OrderEnd = { member: 'e', score: 't', position: 'm', expiry: 'y' } as const;
+export const OrderEnd = { member: 'e', score: 't', position: 'm', expiry: 'y', index: 'j', memberPage: 'q' } as const;
 export const TIDY_CURSOR = 'c';
 
 const MEMBER_BYTES_MAX = 1_700;
@@ -88,7 +98,7 @@ export function scoreBytes(score: number): string {
   return wordBytes(scratch.getInt32(0) ^ (mask | SIGN)) + wordBytes(scratch.getInt32(4) ^ mask);
 }
 
-function wordBytes(word: number): string {
+export function wordBytes(word: number): string {
   return String.fromCharCode(word >>> 24, (word >>> 16) & 0xff, (word >>> 8) & 0xff, word & 0xff);
 }
 

@@ -1,25 +1,26 @@
 /**
  * Hashes. Packed: (text field, text value[, expire_ms u64])*, in the order in which fields were added; the moments only
- * with ValueFlag.fieldsExpire. Large: 'd' entries (hash-fields.ts).
+ * with ValueFlag.fieldsExpire. Large: members (member-pages.ts) with the data of hash-fields.ts.
  *
  * A field whose time has come is not there for any reader. In a small hash the next write drops it; in a large one the
  * background does (expiry.ts), and counts and picks leave it out until then.
  */
 
 import { hasFlag, ValueFlag, ValueType } from '../keys/value.ts';
-import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type CollectionTraits } from './collection.ts';
 import { memberSuffix, Order } from './element-keys.ts';
+import type { Entry } from './entry-page.ts';
 import {
   endMoment,
   expiredEnd,
   expiryElement,
-  type FieldData,
   fieldOf,
   packField,
   suffixOfExpiry,
   unpackField,
 } from './hash-fields.ts';
-import { byBytes, scanMembers, visitMembers } from './member-entries.ts';
+import type { LargePart } from './large-part.ts';
+import type { Draw } from './member-pages.ts';
 import { NOT_FOUND, PackedElements, type Slice } from './packed-elements.ts';
 import { Encoding, nextExpiryOf, packedTextBytes, putText, readMoment, writeMoment } from './payload.ts';
 
@@ -78,7 +79,7 @@ export class RedisHash extends Collection {
   /** The field's value and moment; undefined when it is not there. */
   find(field: string): { value: Slice; expire_ms: number } | undefined {
     if (this.large !== undefined) {
-      const data = this.large.space.get(Order.member + memberSuffix(field));
+      const data = this.large.members.get(memberSuffix(field));
       if (data === undefined) return undefined;
       const { expire_ms, valueAt } = unpackField(data);
       if (!this.#isAlive(expire_ms)) return undefined;
@@ -106,7 +107,7 @@ export class RedisHash extends Collection {
   /** Visits the fields that are there. */
   visit(visit: FieldVisitor): void {
     if (this.large !== undefined) {
-      visitMembers(this.large.space, 0, (suffix, data) => {
+      this.large.members.visit((suffix, data) => {
         const { expire_ms, valueAt } = unpackField(data);
         if (!this.#isAlive(expire_ms)) return true;
         return visit(fieldOf(suffix, data), { buffer: data, start: valueAt, end: data.length }, expire_ms);
@@ -121,7 +122,7 @@ export class RedisHash extends Collection {
 
   /** Large hashes: a step of HSCAN from a hash on; returns the hash to go on at, 0 at the end. */
   scanFrom(hash: number, count: number, visit: (field: string, value: Slice) => void): number {
-    return scanMembers((this.large as LargePart).space, hash, count, (suffix, data) => {
+    return (this.large as LargePart).members.scanFrom(hash, count, (suffix, data) => {
       const { expire_ms, valueAt } = unpackField(data);
       if (this.#isAlive(expire_ms)) visit(fieldOf(suffix, data), { buffer: data, start: valueAt, end: data.length });
     });
@@ -132,13 +133,12 @@ export class RedisHash extends Collection {
     return this.large !== undefined && picks * (1 - count / this.large.count) ** PICK_ATTEMPTS < 1;
   }
 
-  /** Some field, each as likely as any other; `below(n)` draws from 0 to n - 1. undefined when all have expired. */
-  pick(below: (bound: number) => number): { field: string; value: Slice } | undefined {
+  /** Some field, each as likely as any other. Undefined when all have expired. */
+  pick(below: Draw): { field: string; value: Slice } | undefined {
     const { large } = this;
     // Fields that have expired are drawn as well, and drawn again; when most have, the rest is counted out.
     for (let attempt = 0; large !== undefined && attempt < PICK_ATTEMPTS; attempt += 1) {
-      const suffix = large.index.at(below(large.count)) as string;
-      const data = large.space.get(Order.member + suffix) as Buffer;
+      const { key: suffix, data } = large.members.pick(below);
       const { expire_ms, valueAt } = unpackField(data);
       if (!this.#isAlive(expire_ms)) continue;
       return { field: fieldOf(suffix, data), value: { buffer: data, start: valueAt, end: data.length } };
@@ -205,12 +205,7 @@ export class RedisHash extends Collection {
       if (at !== NOT_FOUND) this.packed.remove(at);
       return at !== NOT_FOUND;
     }
-    const suffix = memberSuffix(field);
-    const data = large.space.get(Order.member + suffix);
-    if (data === undefined) return false;
-    const { expire_ms } = unpackField(data);
-    this.#deleteLarge(suffix, data, expire_ms);
-    return this.#isAlive(expire_ms);
+    return this.#deleteLarge(large, memberSuffix(field));
   }
 
   /** Removes up to `limit` fields of a large hash whose time has come; of a small one all. The number removed. */
@@ -219,10 +214,7 @@ export class RedisHash extends Collection {
     if (large === undefined) return this.#expired;
     const keys: string[] = [];
     large.space.scan(Order.expiry, expiredEnd(this.#now_ms), false, (key) => keys.push(key) < limit);
-    for (const suffix of keys.map(suffixOfExpiry)) {
-      const data = large.space.get(Order.member + suffix) as Buffer;
-      this.#deleteLarge(suffix, data, unpackField(data).expire_ms);
-    }
+    for (const suffix of keys.map(suffixOfExpiry)) this.#deleteLarge(large, suffix);
     // More may follow, and the search for them passes over a deleted range in one step.
     if (keys.length === limit) large.space.deleteRange(Order.expiry, `${keys.at(-1)}\0`);
     return keys.length;
@@ -230,29 +222,20 @@ export class RedisHash extends Collection {
 
   #setLarge(large: LargePart, field: string, value: string, expire_ms: number): boolean {
     const suffix = memberSuffix(field);
-    const key = Order.member + suffix;
-    const before = large.space.get(key);
-    const data = packField(field, suffix, value, expire_ms);
-    large.space.put(key, data);
-    if (before === undefined) {
-      large.bytes += suffix.length + data.length;
-      this.#changeMoment(suffix, 0, expire_ms);
-      large.index.inserted(suffix);
-      if (large.count > this.limits.hashListpackEntries_max) this.encoding = Encoding.hashtable;
-      return true;
-    }
-    const old: FieldData = unpackField(before);
-    large.bytes += data.length - before.length;
-    this.#changeMoment(suffix, old.expire_ms, expire_ms);
-    return !this.#isAlive(old.expire_ms);
+    const before = large.putMember(suffix, packField(field, suffix, value, expire_ms));
+    const before_ms = before === undefined ? 0 : unpackField(before).expire_ms;
+    this.#changeMoment(suffix, before_ms, expire_ms);
+    if (before === undefined && large.count > this.limits.hashListpackEntries_max) this.encoding = Encoding.hashtable;
+    return before === undefined || !this.#isAlive(before_ms);
   }
 
-  #deleteLarge(suffix: string, data: Buffer, expire_ms: number): void {
-    const large = this.large as LargePart;
-    large.space.delete(Order.member + suffix);
-    large.bytes -= suffix.length + data.length;
+  /** True when the field was there, and had not expired. */
+  #deleteLarge(large: LargePart, suffix: string): boolean {
+    const data = large.deleteMember(suffix);
+    if (data === undefined) return false;
+    const { expire_ms } = unpackField(data);
     this.#changeMoment(suffix, expire_ms, 0);
-    large.index.removed(suffix);
+    return this.#isAlive(expire_ms);
   }
 
   #changeMoment(suffix: string, before_ms: number, after_ms: number): void {
@@ -293,16 +276,13 @@ export class RedisHash extends Collection {
 
   #grow(fields: Map<string, Field>): void {
     const large = this.startLarge();
-    const suffixes: string[] = [];
+    const entries: Entry[] = [];
     for (const [field, { value, expire_ms }] of fields) {
-      const suffix = memberSuffix(field);
-      const data = packField(field, suffix, value, expire_ms);
-      large.space.put(Order.member + suffix, data);
-      large.bytes += suffix.length + data.length;
-      this.#changeMoment(suffix, 0, expire_ms);
-      suffixes.push(suffix);
+      const key = memberSuffix(field);
+      entries.push({ key, data: packField(field, key, value, expire_ms) });
+      this.#changeMoment(key, 0, expire_ms);
     }
-    large.index.build(suffixes.sort(byBytes));
+    large.fillMembers(entries);
   }
 
   // ---- saving

@@ -1,5 +1,5 @@
 /**
- * What lately used counted indexes (counted-index.ts) have read of their entries, so that finding a rank or a block needs no
+ * What lately used counted trees (counted-tree.ts) have read of their entries, so that finding a rank or a block needs no
  * look into the store above the elements.
  *
  * A tree is true for one write of its collection, which the stamp of the metadata names (value.ts): whoever opens the
@@ -18,11 +18,8 @@ export interface IndexNode {
   /** Separators, ascending. */
   readonly keys: string[];
   readonly counts: number[];
-  /**
-   * By place in `keys`: what is below each, as far as it has been read. On level 1 that is a text with a 16-bit fingerprint for each
-   * element, or empty for a block that has been counted once. A change of the block takes it away.
-   */
-  readonly below: (IndexNode | string | undefined)[];
+  /** By place in `keys`: the blocks that each consists of, as far as they have been read. */
+  readonly below: (IndexNode | undefined)[];
   /** The separator at which the node's range ends; undefined at the end of the level. */
   end: string | undefined;
 }
@@ -49,25 +46,16 @@ export class IndexTree {
     this.stamp = stamp;
   }
 
-  /** Fingerprints count as one more entry for each block. They must not make a tree outgrow the cache. */
-  get hasRoom(): boolean {
-    return this.entries < ENTRIES_MAX.value / 2;
-  }
-
   /** No element lies outside of these either. */
   narrow(floor: string, ceiling: string): void {
     if (floor > this.floor) this.floor = floor;
     if (this.ceiling === undefined || ceiling < this.ceiling) this.ceiling = ceiling;
   }
 
-  /** Elements and blocks were deleted past the tree. `floor` and `ceiling` stay true. */
-  forget(): void {
-    this.stamp = undefined;
-    this.top = undefined;
+  /** Elements were deleted past the tree. `floor` and `ceiling` stay true. */
+  forgetEnds(): void {
     this.head = [];
     this.tail = [];
-    this.hasReadAhead = false;
-    this.entries = 1;
   }
 }
 

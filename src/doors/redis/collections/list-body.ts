@@ -11,9 +11,9 @@
 import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
-import type { LargePart } from './collection.ts';
 import { Order, OrderEnd } from './element-keys.ts';
 import type { Gathering } from './gathering.ts';
+import type { LargePart } from './large-part.ts';
 import { addBytes, countKept, estimateKept, recount, subtractRange } from './list-bytes.ts';
 import { cutIntoPages, elementsOf, type NextPositions, PACKED, type PageFormat, SINGLE } from './list-pages.ts';
 import type { Slice } from './packed-elements.ts';

@@ -5,8 +5,8 @@
  *   'c'  ->  the position at which the count goes on
  */
 import { threshold } from '../../../base/thresholds.ts';
-import type { LargePart } from './collection.ts';
 import { Order, OrderEnd, TIDY_CURSOR } from './element-keys.ts';
+import type { LargePart } from './large-part.ts';
 import type { PageFormat } from './list-pages.ts';
 
 const BATCH_BYTES = threshold('redis.recountedListBytes', 4_096);

@@ -12,7 +12,6 @@
  * these, however long the list is, and a page is written or deleted once for many elements.
  */
 import { threshold } from '../../../base/thresholds.ts';
-import { typeOf, ValueType } from '../keys/value.ts';
 import { LEAF_MAX } from './counted-index.ts';
 import { bodyStart, LARGE_BYTES, type LargeHead, PackedReader, packedTextBytes, putText } from './payload.ts';
 
@@ -115,8 +114,8 @@ export function writeEndsHead(value: Buffer, at: number, next: NextPositions, fr
   value.writeUInt8(frontCount, at + 13);
 }
 
-/** How many entries hold the elements of any large value. For packed pages that is an estimate. */
-export function entriesOf(value: Buffer, { count, bytes }: LargeHead): number {
-  if (typeOf(value) !== ValueType.list || endsStart(value) === value.length) return count;
+/** How many entries hold the pages of a large list. For packed pages that is an estimate. */
+export function listEntriesOf(value: Buffer, { count, bytes }: LargeHead): number {
+  if (endsStart(value) === value.length) return count;
   return Math.min(count, Math.ceil(Math.max(count / USUAL_PAGE_ELEMENTS, bytes / USUAL_PAGE_BYTES)));
 }

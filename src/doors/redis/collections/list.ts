@@ -9,8 +9,9 @@
 import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { ValueType } from '../keys/value.ts';
-import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type CollectionTraits } from './collection.ts';
 import { Order } from './element-keys.ts';
+import type { LargePart } from './large-part.ts';
 import { ListBody } from './list-body.ts';
 import { ENDS_HEAD_BYTES, readEndsHead, SINGLE, writeEndsHead } from './list-pages.ts';
 import { NOT_FOUND, PackedElements, type Slice } from './packed-elements.ts';

@@ -5,7 +5,8 @@
  *   u64 next_ms         only with ValueFlag.fieldsExpire: when the next field of the hash expires, or since
  *                       when a list or sorted set waits to be tidied
  *   then small:         the elements, packed one after the other (each type's own file)
- *   or large:           collection id, 10 bytes | count u48 | bytes u48 | levels u8 | expiring u48; a list may go on (list-pages.ts)
+ *   or large:           collection id, 10 bytes | count u48 | bytes u48 | levels u8 | expiring u48; then what pages need
+ *                       (list-pages.ts, page-layout.ts)
  *
  * `count` counts elements that are stored, expired fields included; `bytes` is the sum of the elements' bytes; `levels`
  * belongs to the counted index; `expiring` is the number of fields that have an expiry time (for the other types see
@@ -127,7 +128,9 @@ export class PackedReader implements ByteCursor {
   }
 
   next(): void {
-    const length = getVarint(this.buffer, this, this.buffer.length);
+    const first = this.buffer[this.at] as number;
+    if (first < 0x80) this.at += 1;
+    const length = first < 0x80 ? first : getVarint(this.buffer, this, this.buffer.length);
     assert(length >= 0 && this.at + length <= this.buffer.length, 'packed texts are whole');
     this.start = this.at;
     this.end = this.at + length;

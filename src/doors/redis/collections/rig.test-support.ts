@@ -1,4 +1,5 @@
 /** Collections over a tablet's overlay, without a door: each step is a transaction of its own. */
+import { type ClusterVersion, NEWEST_VERSION } from '../../../cluster/cluster-version.ts';
 import { openTransaction } from '../../../tablet/transactions.test-support.ts';
 import { Keyspace } from '../keys/keyspace.ts';
 import type { CollectionContext } from './collection.ts';
@@ -27,10 +28,15 @@ export class CollectionRig implements CollectionContext {
   readonly keyspace = new Keyspace();
   readonly limits: CollectionLimits;
   now_ms = 1_000_000;
+  version: ClusterVersion = NEWEST_VERSION;
   #sequence = 0;
 
   constructor(packed: Pick<CollectionLimits, 'packedEntries_max' | 'packedBytes_max'>) {
     this.limits = { ...REDIS_LIMITS, ...packed };
+  }
+
+  hasVersion(version: ClusterVersion): boolean {
+    return this.version >= version;
   }
 
   /** Begins a transaction. */

@@ -1,14 +1,17 @@
 /**
  * Sets. Packed: (text member)*, integers in their order while all members are integers, otherwise in the order in which
- * they were added. Large: 'd' entries, whose data is empty or a long member.
+ * they were added. Large: members (member-pages.ts), whose data is empty or a long member.
  */
 
 import { ValueType } from '../keys/value.ts';
 import { parseInteger } from '../protocol/request.ts';
-import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type CollectionTraits } from './collection.ts';
 import { memberSuffix, Order } from './element-keys.ts';
+import type { Entry } from './entry-page.ts';
 import { assertCanHold } from './gathering.ts';
-import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';
+import type { LargePart } from './large-part.ts';
+import { memberOf, memberTail, partOf } from './member-entries.ts';
+import type { Draw } from './member-pages.ts';
 import { NOT_FOUND } from './packed-elements.ts';
 import { Encoding, packedTextBytes } from './payload.ts';
 
@@ -33,13 +36,13 @@ export class RedisSet extends Collection {
   }
 
   has(member: string): boolean {
-    if (this.large !== undefined) return this.large.space.get(Order.member + memberSuffix(member)) !== undefined;
+    if (this.large !== undefined) return this.large.members.get(memberSuffix(member)) !== undefined;
     return this.packed.find(member) !== NOT_FOUND;
   }
 
   visit(visit: (member: string) => boolean): void {
     if (this.large !== undefined) {
-      visitMembers(this.large.space, 0, (suffix, data) => visit(memberOf(partOf(suffix), data, 0)));
+      this.large.members.visit((suffix, data) => visit(memberOf(partOf(suffix), data, 0)));
       return;
     }
     for (const member of this.packed.texts()) if (!visit(member)) return;
@@ -55,16 +58,24 @@ export class RedisSet extends Collection {
 
   /** Large sets: a step of SSCAN from a hash on; returns the hash to go on at, 0 at the end. */
   scanFrom(hash: number, count: number, visit: (member: string) => void): number {
-    const { space } = this.large as LargePart;
-    return scanMembers(space, hash, count, (suffix, data) => visit(memberOf(partOf(suffix), data, 0)));
+    return (this.large as LargePart).members.scanFrom(hash, count, (suffix, data) =>
+      visit(memberOf(partOf(suffix), data, 0)),
+    );
   }
 
-  /** The member at a place in the set's own order, 0 to count - 1. */
-  at(rank: number): string {
-    const { large } = this;
-    if (large === undefined) return this.packed.text(this.packed.offsetOf(rank));
-    const suffix = large.index.at(rank) as string;
-    return memberOf(partOf(suffix), large.space.get(Order.member + suffix) as Buffer, 0);
+  /** Some member, each as likely as any other. */
+  pick(below: Draw): string {
+    if (this.large === undefined) return this.packed.text(this.packed.offsetOf(below(this.count)));
+    const { key, data } = this.large.members.pick(below);
+    return memberOf(partOf(key), data, 0);
+  }
+
+  /** So many different members, in random order. For a small part of them: the same may be drawn again. */
+  pickDistinct(count: number, below: Draw): string[] {
+    assertCanHold(this, count);
+    const picked = new Set<string>();
+    while (picked.size < count) picked.add(this.pick(below));
+    return [...picked];
   }
 
   // ---- changing
@@ -79,11 +90,9 @@ export class RedisSet extends Collection {
       packed.insert(this.encoding === Encoding.intset ? this.#offsetOfInteger(member) : packed.end, member);
       return true;
     }
-    const suffix = memberSuffix(member);
-    const key = Order.member + suffix;
-    if (large.space.get(key) !== undefined) return false;
-    this.#put(large, member, suffix);
-    large.index.inserted(suffix);
+    const { key, data } = entryOf(member);
+    if (large.members.get(key) !== undefined) return false;
+    large.putMember(key, data);
     this.#noteEncoding(member, large.count);
     return true;
   }
@@ -96,14 +105,7 @@ export class RedisSet extends Collection {
       if (at !== NOT_FOUND) this.packed.remove(at);
       return at !== NOT_FOUND;
     }
-    const suffix = memberSuffix(member);
-    const key = Order.member + suffix;
-    const data = large.space.get(key);
-    if (data === undefined) return false;
-    large.space.delete(key);
-    large.bytes -= suffix.length + data.length;
-    large.index.removed(suffix);
-    return true;
+    return large.deleteMember(memberSuffix(member)) !== undefined;
   }
 
   /** Makes these the only members. They differ from each other. For new sets, and for SPOP of most members. */
@@ -138,21 +140,8 @@ export class RedisSet extends Collection {
     this.#grow(this.packed.texts());
   }
 
-  #put(large: LargePart, member: string, suffix: string): void {
-    const data = memberTail(member, partOf(suffix), 0);
-    large.space.put(Order.member + suffix, data);
-    large.bytes += suffix.length + data.length;
-  }
-
   #grow(members: Iterable<string>): void {
-    const large = this.restartLarge();
-    const suffixes: string[] = [];
-    for (const member of members) {
-      const suffix = memberSuffix(member);
-      this.#put(large, member, suffix);
-      suffixes.push(suffix);
-    }
-    large.index.build(suffixes.sort(byBytes));
+    this.restartLarge().fillMembers(Array.from(members, entryOf));
   }
 
   /** By the rules of Redis 7.2: intset, then listpack while small, then hashtable. */
@@ -169,6 +158,11 @@ export class RedisSet extends Collection {
       this.encoding = Encoding.hashtable;
     }
   }
+}
+
+function entryOf(member: string): Entry {
+  const key = memberSuffix(member);
+  return { key, data: memberTail(member, partOf(key), 0) };
 }
 
 /** A 64-bit integer in the one way of writing it. */

@@ -1,6 +1,6 @@
 import { onTestFinished, vi } from 'vitest';
-import type { LargePart } from './collection.ts';
 import { Order } from './element-keys.ts';
+import type { LargePart } from './large-part.ts';
 import { ListBody } from './list-body.ts';
 import { SINGLE } from './list-pages.ts';
 import { digit, FIRST_POSITION, firstDigitOf } from './positions.ts';

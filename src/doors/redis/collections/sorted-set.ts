@@ -1,10 +1,10 @@
 /**
  * Sorted sets. Packed: (text member, score f64)*, in order. Large: two orders,
  *
- *   'd' | hash | member   ->  score f64 [long member]
- *   's' | score | member  ->  empty, or: u8 1 when the score is -0 | [long member]
+ *   hash | member   ->  score f64 [long member]                             member-pages.ts
+ *   score | member  ->  empty, or: u8 1 when the score is -0 | [long member]   score-order.ts
  *
- * of which the counted index counts the second. The order is by score, then by the member's bytes. -0 and 0 are one number
+ * of which the second has ranks. The order is by score, then by the member's bytes. -0 and 0 are one number
  * in the order and two when they are printed.
  *
  * Stand-ins (element-keys.ts) do not keep that order among members with one score and the same first KEPT_BYTES. Such a run
@@ -16,11 +16,14 @@
 import { threshold } from '../../../base/thresholds.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
 import { ValueType } from '../keys/value.ts';
-import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
-import { KEPT_BYTES, memberSuffix, Order, OrderEnd, SCORE_BYTES, scoreBytes, scoreOfBytes } from './element-keys.ts';
-import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';
+import { Collection, type CollectionContext, type CollectionTraits } from './collection.ts';
+import { isStandIn, KEPT_BYTES, memberSuffix, Order, SCORE_BYTES, scoreBytes, scoreOfBytes } from './element-keys.ts';
+import { byKey, type Entry, NO_BYTES } from './entry-page.ts';
+import type { LargePart } from './large-part.ts';
+import { byBytes, memberOf, memberTail, partOf } from './member-entries.ts';
 import { NOT_FOUND } from './packed-elements.ts';
 import { Encoding, packedTextBytes } from './payload.ts';
+import { entryOfRank, type ScoreOrder } from './score-order.ts';
 import { addStale, forgetStale, isStale, removeStale } from './stale-members.ts';
 
 export interface ScoredMember {
@@ -64,7 +67,7 @@ export class RedisSortedSet extends Collection {
     const { large } = this;
     if (large !== undefined) {
       const suffix = memberSuffix(member);
-      const score = large.space.get(Order.member + suffix)?.readDoubleBE(0);
+      const score = large.members.get(suffix)?.readDoubleBE(0);
       return score === undefined || isStale(large, suffix, score) ? undefined : score;
     }
     const at = this.packed.find(member);
@@ -92,7 +95,7 @@ export class RedisSortedSet extends Collection {
   /** The place of a member that is there. */
   rankOf(member: string, score: number): number {
     const { large } = this;
-    if (large !== undefined) return rankIn(large, scoreBytes(score), member, true);
+    if (large !== undefined) return rankIn(large, scoreBytes(score), member);
     return this.packed.indexOf(this.#lowerBound(score, member));
   }
 
@@ -101,7 +104,7 @@ export class RedisSortedSet extends Collection {
     const { large } = this;
     if (large !== undefined) {
       const bytes = scoreBytes(score);
-      return large.index.rankOf(orEqual ? afterPrefix(bytes) : bytes);
+      return large.scores.rankOf(orEqual ? afterPrefix(bytes) : bytes);
     }
     return this.packed.indexOf(this.#lowerBound(score, orEqual ? null : ''));
   }
@@ -110,9 +113,8 @@ export class RedisSortedSet extends Collection {
   rankOfMember(member: string, orEqual: boolean): number {
     const { large } = this;
     if (large !== undefined) {
-      const first = large.index.end(false);
-      if (first === undefined) return 0;
-      return rankIn(large, first.slice(0, SCORE_BYTES), orEqual ? `${member}\0` : member);
+      if (large.count === 0) return 0;
+      return rankIn(large, entryOfRank(large.scores, 0).key.slice(0, SCORE_BYTES), orEqual ? `${member}\0` : member);
     }
     const { packed } = this;
     const rank = packed.offsets().findIndex((at) => packed.compare(at, member) >= (orEqual ? 1 : 0));
@@ -123,7 +125,7 @@ export class RedisSortedSet extends Collection {
   visitRanks(from: number, to: number, reverse: boolean, visit: ScoredVisitor): void {
     if (from >= to) return;
     const { large } = this;
-    if (large !== undefined) visitLarge(large, from, to, reverse, visit);
+    if (large !== undefined) visitLarge(large.scores, from, to, reverse, visit);
     else
       this.visitPacked(from, to, reverse, (buffer, start, end, score) => visit(buffer.latin1Slice(start, end), score));
   }
@@ -145,19 +147,15 @@ export class RedisSortedSet extends Collection {
   at(place: number): ScoredMember {
     const { large } = this;
     if (large === undefined) return this.#entryAt(this.packed.offsetOf(place));
-    let found: ScoredMember | undefined;
-    large.space.scan(Order.score + (large.index.at(place) as string), OrderEnd.score, false, (key, data) => {
-      found = { member: memberOfEntry(key, data), score: scoreOfEntry(key, data) };
-      return false;
-    });
-    return found as unknown as ScoredMember;
+    const { key, data } = entryOfRank(large.scores, place);
+    return { member: memberOfEntry(key, data), score: scoreOfEntry(key, data) };
   }
 
   /** Visits all, in no order that means anything when large. */
   visit(visit: ScoredVisitor): void {
     if (this.large === undefined || this.large.expiring > 0) this.visitRanks(0, this.count, false, visit);
     else {
-      visitMembers(this.large.space, 0, (suffix, data) =>
+      this.large.members.visit((suffix, data) =>
         visit(memberOf(partOf(suffix), data, DOUBLE_BYTES), data.readDoubleBE(0)),
       );
     }
@@ -166,7 +164,7 @@ export class RedisSortedSet extends Collection {
   /** Large sorted sets: a step of ZSCAN from a hash on; returns the hash to go on at, 0 at the end. */
   scanFrom(hash: number, count: number, visit: (member: string, score: number) => void): number {
     const large = this.large as LargePart;
-    return scanMembers(large.space, hash, count, (suffix, data) => {
+    return large.members.scanFrom(hash, count, (suffix, data) => {
       const score = data.readDoubleBE(0);
       if (!isStale(large, suffix, score)) visit(memberOf(partOf(suffix), data, DOUBLE_BYTES), score);
     });
@@ -205,11 +203,9 @@ export class RedisSortedSet extends Collection {
     }
     const suffix = memberSuffix(member);
     const scored = scoreBytes(score) + partOf(suffix);
-    const data = large.space.get(Order.member + suffix) as Buffer;
-    large.space.delete(Order.member + suffix);
-    large.space.delete(Order.score + scored);
+    const data = large.members.delete(suffix) as Buffer;
+    large.scores.remove(scored);
     large.bytes -= suffix.length + data.length + scored.length;
-    large.index.removed(scored);
   }
 
   /** Removes the elements of the ranks from <= rank < to. */
@@ -268,53 +264,24 @@ export class RedisSortedSet extends Collection {
   }
 
   #setLarge(large: LargePart, member: string, score: number, before: number | undefined): void {
-    const suffix = memberSuffix(member);
-    const part = partOf(suffix);
-    if (before !== undefined && before === score) {
+    const { byMember, byScore, bytes } = entriesOf(member, score);
+    const replaced = large.members.put(byMember.key, byMember.data);
+    if (before !== undefined) {
       // Equal numbers have one place in the order; -0 and 0 still differ in what they show.
-      this.#putBoth(large, member, suffix, score);
+      large.scores.replace(scoreBytes(before) + partOf(byMember.key), byScore);
       return;
     }
-    const scored = scoreBytes(score) + part;
-    if (before !== undefined) {
-      const old = scoreBytes(before) + part;
-      large.space.delete(Order.score + old);
-      if (large.index.moved(old, scored)) {
-        this.#putBoth(large, member, suffix, score);
-        return;
-      }
-      large.index.removed(old);
-    } else if (large.expiring > 0) {
-      const stale = large.space.get(Order.member + suffix);
-      if (stale !== undefined) forgetStale(large, suffix, stale);
-    }
-    const written = this.#putBoth(large, member, suffix, score);
-    if (before === undefined) large.bytes += written;
-    large.index.inserted(scored);
+    if (replaced !== undefined) forgetStale(large, byMember.key, replaced);
+    large.bytes += bytes;
+    large.scores.insert(byScore);
   }
 
-  /** Returns the bytes that a new element takes. */
-  #putBoth(large: LargePart, member: string, suffix: string, score: number): number {
-    const part = partOf(suffix);
-    const data = memberTail(member, part, DOUBLE_BYTES);
-    data.writeDoubleBE(score, 0);
-    large.space.put(Order.member + suffix, data);
-    const negative = Object.is(score, -0);
-    const tail = negative || part !== member ? memberTail(member, part, 1) : memberTail('', '', 0);
-    if (tail.length > 0) tail[0] = negative ? NEGATIVE_ZERO : 0;
-    large.space.put(Order.score + scoreBytes(score) + part, tail);
-    return suffix.length + data.length + SCORE_BYTES + part.length;
-  }
-
-  #grow(entries: readonly ScoredMember[]): void {
+  #grow(members: readonly ScoredMember[]): void {
     const large = this.restartLarge();
-    const keys: string[] = [];
-    for (const { member, score } of entries) {
-      const suffix = memberSuffix(member);
-      large.bytes += this.#putBoth(large, member, suffix, score);
-      keys.push(scoreBytes(score) + partOf(suffix));
-    }
-    large.index.build(keys.sort(byBytes));
+    const entries = members.map(({ member, score }) => entriesOf(member, score));
+    for (const { bytes } of entries) large.bytes += bytes;
+    large.members.build(entries.map(({ byMember }) => byMember).sort(byKey));
+    large.scores.fill(entries.map(({ byScore }) => byScore).sort(byKey));
   }
 
   #noteEncoding(member: string, count: number): void {
@@ -325,36 +292,56 @@ export class RedisSortedSet extends Collection {
   }
 }
 
+/** Those of a member in the two orders, and the bytes that it counts as. */
+function entriesOf(member: string, score: number): { byMember: Entry; byScore: Entry; bytes: number } {
+  const suffix = memberSuffix(member);
+  const part = partOf(suffix);
+  const data = memberTail(member, part, DOUBLE_BYTES);
+  data.writeDoubleBE(score, 0);
+  const negative = Object.is(score, -0);
+  const tail = negative || isStandIn(part) ? memberTail(member, part, 1) : NO_BYTES;
+  if (tail.length > 0) tail[0] = negative ? NEGATIVE_ZERO : 0;
+  return {
+    byMember: { key: suffix, data },
+    byScore: { key: scoreBytes(score) + part, data: tail },
+    bytes: suffix.length + data.length + SCORE_BYTES + part.length,
+  };
+}
+
 /** Removes a range from the order of scores alone. False when it ends within a run, whose ranks are not those of its keys. */
 function cutRanks(large: LargePart, from: number, to: number): boolean {
-  const [first, last] = [large.index.at(from) as string, large.index.at(to - 1) as string];
+  const { scores, count } = large;
+  const [first, last] = [entryOfRank(scores, from).key, entryOfRank(scores, to - 1).key];
   const sharesRun = (key: string, rank: number): boolean =>
-    key.length >= RUN_BYTES && large.index.at(rank)?.startsWith(key.slice(0, RUN_BYTES)) === true;
+    key.length >= RUN_BYTES &&
+    rank >= 0 &&
+    rank < count &&
+    entryOfRank(scores, rank).key.startsWith(key.slice(0, RUN_BYTES));
   if (sharesRun(first, from - 1) || sharesRun(last, to)) return false;
-  large.index.deleteRanks(from, to);
+  scores.deleteRanks(from, to);
   addStale(large, to - from, scoreOfBytes(first), scoreOfBytes(last));
   return true;
 }
 
 /** The number of elements before `member` with this score, whether it is there or not. */
-function rankIn({ index, space }: LargePart, score: string, member: string, isThere = false): number {
-  if (member.length <= KEPT_BYTES) return index.rankOf(score + member, isThere);
+function rankIn({ scores, count }: LargePart, score: string, member: string): number {
+  if (member.length <= KEPT_BYTES) return scores.rankOf(score + member);
   const run = score + member.slice(0, KEPT_BYTES);
-  let rank = index.rankOf(run);
-  space.scan(Order.score + run, afterPrefix(Order.score + run), false, (key, data) => {
+  let rank = scores.rankOf(run);
+  if (rank === count) return rank;
+  scores.visitFrom(rank, false, (key, data) => {
+    if (!key.startsWith(run)) return false;
     if (memberOfEntry(key, data) < member) rank += 1;
     return true;
   });
   return rank;
 }
 
-function visitLarge({ index, space }: LargePart, from: number, to: number, reverse: boolean, visit: ScoredVisitor) {
-  const first = (index.at(reverse ? to - 1 : from) as string).slice(0, RUN_BYTES);
-  const isInRun = first.length === RUN_BYTES;
-  const behind = isInRun ? afterPrefix(first) : `${first}\0`;
-  let skipped = 0;
-  if (isInRun) skipped = reverse ? index.rankOf(behind) - to : from - index.rankOf(first);
+function visitLarge(scores: ScoreOrder, from: number, to: number, reverse: boolean, visit: ScoredVisitor): void {
+  const first = reverse ? to - 1 : from;
   let rest = to - from;
+  /** Of the run in which the range begins: its elements before the range. Undefined until the first entry has been seen. */
+  let skipped: number | undefined;
   let run: ScoredMember[] = [];
   let runKey = '';
   const give = (member: string, score: number): boolean => {
@@ -369,22 +356,29 @@ function visitLarge({ index, space }: LargePart, from: number, to: number, rever
   };
   const step = (key: string, data: Buffer): boolean => {
     if (run.length > 0 && !key.startsWith(runKey) && !endRun()) return false;
-    if (key.length <= RUN_BYTES) return give(memberOfEntry(key, data), scoreOfEntry(key, data));
-    runKey = key.slice(0, 1 + RUN_BYTES);
-    run.push({ member: memberOfEntry(key, data), score: scoreOfEntry(key, data) });
-    return true;
+    if (key.length < RUN_BYTES) {
+      skipped = 0;
+      return give(memberOfEntry(key, data), scoreOfEntry(key, data));
+    }
+    runKey = key.slice(0, RUN_BYTES);
+    return skipped !== undefined && run.push({ member: memberOfEntry(key, data), score: scoreOfEntry(key, data) }) > 0;
   };
-  if (reverse) space.scan(Order.score, Order.score + behind, true, step);
-  else space.scan(Order.score + first, OrderEnd.score, false, step);
+  scores.visitFrom(first, reverse, step);
+  if (skipped === undefined) {
+    // The range begins within a run, which is read from its edge.
+    const edge = reverse ? scores.rankOf(afterPrefix(runKey)) - 1 : scores.rankOf(runKey);
+    skipped = Math.abs(first - edge);
+    scores.visitFrom(edge, reverse, step);
+  }
   if (run.length > 0) endRun();
 }
 
 function memberOfEntry(key: string, data: Buffer): string {
-  return memberOf(key.slice(1 + SCORE_BYTES), data, 1);
+  return memberOf(key.slice(SCORE_BYTES), data, 1);
 }
 
 function scoreOfEntry(key: string, data: Buffer): number {
-  return data.length > 0 && data[0] === NEGATIVE_ZERO ? -0 : scoreOfBytes(key.slice(1, 1 + SCORE_BYTES));
+  return data.length > 0 && data[0] === NEGATIVE_ZERO ? -0 : scoreOfBytes(key);
 }
 
 export function compare(a: ScoredMember, b: ScoredMember): number {

@@ -6,8 +6,9 @@
  *   'c'  ->  lowest score f64 | highest score f64 of all that are stale | the key at which the walk goes on
  */
 import { threshold } from '../../../base/thresholds.ts';
-import type { LargePart } from './collection.ts';
-import { Order, OrderEnd, SCORE_BYTES, scoreBytes, TIDY_CURSOR } from './element-keys.ts';
+import { hashBytes, hashOfSuffix, Order, SCORE_BYTES, scoreBytes, TIDY_CURSOR } from './element-keys.ts';
+import type { Entry } from './entry-page.ts';
+import type { LargePart } from './large-part.ts';
 import { partOf } from './member-entries.ts';
 
 const BATCH_MEMBERS = threshold('redis.tidiedMembers', 128);
@@ -20,7 +21,7 @@ interface Walk {
 }
 
 export function isStale(large: LargePart, suffix: string, score: number): boolean {
-  return large.expiring > 0 && large.space.get(Order.score + scoreBytes(score) + partOf(suffix)) === undefined;
+  return large.expiring > 0 && !large.scores.has(scoreBytes(score) + partOf(suffix));
 }
 
 /** So many more are stale, with scores from `low` to `high`. */
@@ -40,15 +41,15 @@ export function forgetStale(large: LargePart, suffix: string, data: Buffer): voi
 /** A step of the walk. Returns how many entries it has looked at. */
 export function removeStale(large: LargePart): number {
   const { low, high, from } = readWalk(large);
-  const entries: { key: string; data: Buffer }[] = [];
-  large.space.scan(from, OrderEnd.member, false, (key, data) => entries.push({ key, data }) < BATCH_MEMBERS.value);
-  const last = entries[BATCH_MEMBERS.value - 1];
-  writeWalk(large, { low, high, from: last === undefined ? Order.member : `${last.key}\0` });
+  const entries: Entry[] = [];
+  const hash = from === Order.member ? 0 : hashOfSuffix(from.slice(1));
+  const next = large.members.scanFrom(hash, BATCH_MEMBERS.value, (key, data) => entries.push({ key, data }));
+  writeWalk(large, { low, high, from: Order.member + hashBytes(next) });
   for (const { key, data } of entries) {
     const score = data.readDoubleBE(0);
-    if (score < low || score > high || !isStale(large, key.slice(1), score)) continue;
-    large.space.delete(key);
-    forgetStale(large, key.slice(1), data);
+    if (score < low || score > high || !isStale(large, key, score)) continue;
+    large.members.delete(key);
+    forgetStale(large, key, data);
   }
   return entries.length;
 }

@@ -1,4 +1,5 @@
 /** Sets: single members. */
+import type { Draw } from '../collections/member-pages.ts';
 import { findSet, openSet } from '../collections/open.ts';
 import type { RedisSet } from '../collections/set.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -164,7 +165,7 @@ export const spop = {
         reply.null();
         return;
       }
-      const member = set.at(context.draw(set.count));
+      const member = set.pick(drawOf(context));
       set.delete(member);
       set.save();
       reply.text(member);
@@ -180,6 +181,10 @@ export const spop = {
   },
 } as const satisfies CommandSpec;
 
+function drawOf(context: CommandContext): Draw {
+  return (bound) => context.draw(bound);
+}
+
 function popMany(context: CommandContext, set: RedisSet, count: number): void {
   const { reply, keyspace, slot } = context;
   if (count === set.count) {
@@ -192,16 +197,16 @@ function popMany(context: CommandContext, set: RedisSet, count: number): void {
   }
   const changed = Math.min(count, set.count - count);
   keyspace.written.write(changed, (set.bytes * changed) / set.count);
-  const ranks = distinctRanks(context, set.count, count);
   if (set.isLarge && count * 2 < set.count) {
-    const members = ranks.map((rank) => set.at(rank));
-    for (const member of members) {
+    for (let left = count; left > 0; left -= 1) {
+      const member = set.pick(drawOf(context));
       reply.text(member);
       set.delete(member);
     }
     set.save();
     return;
   }
+  const ranks = distinctRanks(context, set.count, count);
   const members = set.members();
   const gone = new Set(ranks);
   for (const rank of ranks) reply.text(members[rank] as string);
@@ -225,7 +230,7 @@ export const srandmember = {
     if (request.count === 2) {
       const set = find(context);
       if (set === undefined) reply.null();
-      else reply.text(set.at(context.draw(set.count)));
+      else reply.text(set.pick(drawOf(context)));
       return;
     }
     const count = randomCount(context, 2, false);
@@ -235,12 +240,17 @@ export const srandmember = {
       return;
     }
     const members = set.isLarge && Math.abs(count) * 4 < set.count ? undefined : set.members();
-    const ranks = count > 0 ? distinctRanks(context, set.count, Math.min(count, set.count)) : undefined;
-    const length = ranks?.length ?? -count;
-    reply.array(length);
-    for (let index = 0; index < length; index += 1) {
-      const rank = ranks?.[index] ?? context.draw(set.count);
-      reply.text(members === undefined ? set.at(rank) : (members[rank] as string));
+    const below = drawOf(context);
+    if (count < 0) {
+      reply.array(-count);
+      for (let left = -count; left > 0; left -= 1) reply.text(members?.[below(members.length)] ?? set.pick(below));
+      return;
     }
+    const picked =
+      members === undefined
+        ? set.pickDistinct(count, below)
+        : distinctRanks(context, set.count, Math.min(count, set.count)).map((rank) => members[rank] as string);
+    reply.array(picked.length);
+    for (const member of picked) reply.text(member);
   },
 } as const satisfies CommandSpec;

@@ -1,5 +1,5 @@
 /** The settings of eviction, and what a key counts against `maxmemory`. */
-import { entriesOf } from '../collections/list-pages.ts';
+import { entriesOf } from '../collections/large-value.ts';
 import { readLargeHead } from '../collections/payload.ts';
 import { ELEMENT_PREFIX_BYTES } from '../keys/key-layout.ts';
 import { hasFlag, typeOf, ValueFlag, ValueType } from '../keys/value.ts';

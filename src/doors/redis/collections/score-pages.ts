@@ -1,0 +1,230 @@
+/**
+ * The order of scores in pages. Each lowest block of the counted tree (counted-tree.ts) is one page, so a rank or a score is found by the
+ * tree in memory and one lookup, and no read passes what was deleted.
+ *
+ *   'q' | separator  ->  a page (entry-page.ts); an empty one is not stored
+ *
+ * Invariants:
+ *  1. A page has the entries of its block, as many as the tree says. It is within the limits, or has one entry.
+ *  2. While a sorted set of version 6 is being converted, a block without a page still has single entries (single-scores.ts), and one with a
+ *     page has none. A block is converted when it is written, or by `convertSome`.
+ */
+import { assert } from '../../../base/assert.ts';
+import { threshold } from '../../../base/thresholds.ts';
+import { type Block, CountedTree, type Counter, shortestBetween } from './counted-tree.ts';
+import { Order, OrderEnd } from './element-keys.ts';
+import type { ElementSpace, ElementVisitor } from './element-space.ts';
+import {
+  type Entry,
+  entryAt,
+  entryBytes,
+  NO_BYTES,
+  offsetsOf,
+  pageOf,
+  seek,
+  spliced,
+  visitPage,
+} from './entry-page.ts';
+import type { IndexTree } from './index-cache.ts';
+import type { PageLayout } from './page-layout.ts';
+import { entryOfRank, type ScoreOrder } from './score-order.ts';
+
+/** A write logs one page, or two if it changes a score. */
+const PAGE_BYTES_MAX = threshold('redis.scorePageBytes', 1_024, 32);
+const BUILT_PART = 3 / 4;
+const LEAST_PART = 1 / 4;
+
+export class ScorePages extends CountedTree implements ScoreOrder {
+  readonly #layout: PageLayout;
+  /** The page that was used last, by its separator. Never one that was made of single entries. */
+  #separator: string | undefined;
+  #page = NO_BYTES;
+
+  constructor(space: ElementSpace, tree: IndexTree, count: number, levels: number, layout: PageLayout) {
+    super(space, tree, count, levels);
+    this.#layout = layout;
+  }
+
+  // ---- reading
+
+  has(key: string): boolean {
+    return seek(this.#read(this.blockOf(key)), key).data !== undefined;
+  }
+
+  rankOf(key: string): number {
+    const block = this.blockOf(key);
+    return block.rank + seek(this.#read(block), key).index;
+  }
+
+  visitFrom(rank: number, reverse: boolean, visit: ElementVisitor): void {
+    for (let next = rank; next >= 0 && next < this.count;) {
+      const block = this.blockAt(next);
+      if (!visitPage(this.#read(block), next - block.rank, reverse, visit)) return;
+      next = reverse ? block.rank - 1 : block.rank + block.count;
+    }
+  }
+
+  #read(block: Block): Buffer {
+    return this.#stored(block) ?? pageOf(this.#singlesOf(block));
+  }
+
+  /** Undefined for a block that is not converted yet. */
+  #stored({ separator, count }: Block): Buffer | undefined {
+    if (separator === this.#separator) return this.#page;
+    const page = count === 0 ? NO_BYTES : this.space.get(Order.scorePage + separator);
+    if (page === undefined) return undefined;
+    this.#separator = separator;
+    this.#page = page;
+    return page;
+  }
+
+  #singlesOf({ separator, end, count }: Block): Entry[] {
+    assert(this.#layout.scoreCursor !== undefined, 'a block with entries has its page');
+    const entries: Entry[] = [];
+    const hi = end === undefined ? OrderEnd.score : Order.score + end;
+    this.space.scan(
+      Order.score + separator,
+      hi,
+      false,
+      (key, data) => entries.push({ key: key.slice(1), data }) < count,
+    );
+    assert(entries.length === count, 'counters are true');
+    return entries;
+  }
+
+  // ---- changing
+
+  insert(entry: Entry): void {
+    const block = this.blockOf(entry.key);
+    const page = this.#put(block, entry);
+    this.add(entry.key, 1);
+    if (page.length > PAGE_BYTES_MAX.value) this.splitIfTooLarge(entry.key);
+  }
+
+  remove(key: string): void {
+    const page = this.#take(this.blockOf(key), key);
+    this.add(key, -1);
+    this.#settle(key, page);
+  }
+
+  replace(key: string, entry: Entry): void {
+    const [giving, taking] = [this.blockOf(key), this.blockOf(entry.key)];
+    const left = this.#take(giving, key);
+    const grown = this.#put(taking, entry);
+    this.move(key, entry.key);
+    if (grown.length > PAGE_BYTES_MAX.value) this.splitIfTooLarge(entry.key);
+    if (giving.separator !== taking.separator) this.#settle(key, left);
+  }
+
+  /** Returns the new page. The counters are the caller's. */
+  #put(block: Block, entry: Entry): Buffer {
+    const spot = seek(this.#own(block), entry.key);
+    assert(spot.data === undefined, 'an entry that is inserted is new');
+    return this.#write(block.separator, spliced(spot, entry));
+  }
+
+  #take(block: Block, key: string): Buffer {
+    const spot = seek(this.#own(block), key);
+    assert(spot.data !== undefined, 'an entry that is removed is there');
+    return this.#write(block.separator, spliced(spot));
+  }
+
+  /** A block that has just been converted may be too large, although it has shrunk. */
+  #settle(key: string, page: Buffer): void {
+    if (page.length > PAGE_BYTES_MAX.value) this.splitIfTooLarge(key);
+    else if (page.length < PAGE_BYTES_MAX.value * LEAST_PART) this.joinWithNeighbour(key);
+  }
+
+  deleteRanks(from: number, to: number): void {
+    if (from >= to) return;
+    const [first, last] = [entryOfRank(this, from).key, entryOfRank(this, to - 1).key];
+    const [low, high] = [this.blockOf(first), this.blockOf(last)];
+    const lower = this.#own(low);
+    const upper = low.separator === high.separator ? lower : this.#own(high);
+    if (low.separator !== high.separator) {
+      this.space.deleteRange(`${Order.scorePage}${first}\0`, `${Order.scorePage}${last}\0`);
+      if (this.#layout.scoreCursor !== undefined) this.space.deleteRange(Order.score + first, Order.score + last);
+    }
+    this.#write(
+      low.separator,
+      Buffer.concat([lower.subarray(0, seek(lower, first).from), upper.subarray(seek(upper, last).to)]),
+    );
+    this.cut(first, last, to - from);
+  }
+
+  fill(entries: readonly Entry[]): void {
+    const blocks: Counter[] = [];
+    for (let from = 0, to = 0; from < entries.length; from = to) {
+      for (let bytes = 0; to < entries.length; to += 1) {
+        const { key, data } = entries[to] as Entry;
+        bytes += entryBytes(key, data);
+        if (to > from && bytes > PAGE_BYTES_MAX.value * BUILT_PART) break;
+      }
+      const separator =
+        from === 0 ? '' : shortestBetween((entries[from - 1] as Entry).key, (entries[from] as Entry).key);
+      this.#write(separator, pageOf(entries.slice(from, to)));
+      blocks.push({ separator, count: to - from });
+    }
+    this.buildOver(blocks);
+  }
+
+  /** A step of a conversion, if there is one. */
+  convertSome(): void {
+    const layout = this.#layout;
+    if (layout.scoreCursor === undefined) return;
+    const key = this.space.first(Order.score + layout.scoreCursor, OrderEnd.score, false)?.key.slice(1);
+    if (key !== undefined) {
+      const block = this.blockOf(key);
+      this.#write(block.separator, this.#own(block));
+      this.splitIfTooLarge(key);
+    }
+    layout.scoreCursor = key;
+  }
+
+  /** As `#read`, for a caller that goes on to write or delete the page. */
+  #own(block: Block): Buffer {
+    const stored = this.#stored(block);
+    if (stored !== undefined) return stored;
+    const entries = this.#singlesOf(block);
+    for (const { key } of entries) this.space.delete(Order.score + key);
+    return pageOf(entries);
+  }
+
+  #write(separator: string, page: Buffer): Buffer {
+    if (page.length === 0) this.space.delete(Order.scorePage + separator);
+    else this.space.put(Order.scorePage + separator, page);
+    this.#separator = separator;
+    this.#page = page;
+    return page;
+  }
+
+  // ---- for the tree
+
+  protected override splitIfTooLarge(key: string): boolean {
+    const block = this.blockOf(key);
+    const page = this.#stored(block);
+    if (page === undefined || page.length <= PAGE_BYTES_MAX.value || block.count === 1) return false;
+    const offsets = offsetsOf(page);
+    assert(offsets.length === block.count, 'counters are true');
+    const past = offsets.findIndex((offset) => offset >= page.length / 2);
+    const middle = past < 0 ? offsets.length - 1 : past;
+    const [before, cut] = [offsets[middle - 1] as number, offsets[middle] as number];
+    const boundary = shortestBetween(entryAt(page, before).key, entryAt(page, cut).key);
+    this.#write(boundary, page.subarray(cut));
+    this.#write(block.separator, page.subarray(0, cut));
+    this.divide(block.separator, { separator: boundary, count: block.count - middle });
+    if (cut > PAGE_BYTES_MAX.value) this.splitIfTooLarge(block.separator);
+    if (page.length - cut > PAGE_BYTES_MAX.value) this.splitIfTooLarge(boundary);
+    return true;
+  }
+
+  protected override isTooSmall(block: Block): boolean {
+    return this.#read(block).length < PAGE_BYTES_MAX.value * LEAST_PART;
+  }
+
+  protected override joining(low: Block, high: Block): void {
+    const page = Buffer.concat([this.#own(low), this.#own(high)]);
+    this.#write(high.separator, NO_BYTES);
+    this.#write(low.separator, page);
+  }
+}
