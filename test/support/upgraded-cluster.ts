@@ -46,6 +46,11 @@ function inShop(at: NodeAddress, statement: string): Promise<number | null | und
   );
 }
 
+/** What each step adds to a large hash, set and sorted set. They get pages at version 7, while they are written. */
+function membersOf(step: number): string[] {
+  return Array.from({ length: 150 }, (_, at) => `${step}:${at}`);
+}
+
 /** A new user writes through every door. */
 export async function write(at: NodeAddress): Promise<void> {
   const step = ++steps;
@@ -63,6 +68,12 @@ export async function write(at: NodeAddress): Promise<void> {
         cql.execute(`INSERT INTO k.t (id, price, step, tags) VALUES (${id}, 1.50, ${step}, ['a']) USING TTL 9999`),
       ]),
     );
+    const added = membersOf(step);
+    await Promise.all([
+      redis.hset('large:hash', ...added.flatMap((name) => [name, name])),
+      redis.sadd('large:set', ...added),
+      redis.zadd('large:zset', ...added.flatMap((name, place) => [place * 1_000 + step, name])),
+    ]);
     await vi.waitFor(async () => sql?.query(`INSERT INTO t VALUES (${step}) ON CONFLICT DO NOTHING`), POLL);
   });
   await Promise.all([inFirstGroup, inShop(at, `INSERT INTO t VALUES (${step}) ON CONFLICT DO NOTHING`)]);
@@ -82,6 +93,12 @@ export async function check(at: NodeAddress, count = steps): Promise<void> {
       expect(rows.map((row) => row.values().join())).toEqual(Array(count).fill('1.50,a'));
     };
     await Promise.all(KEYS.map(checkKey));
+    const bySteps = Array.from({ length: count }, (_, before) => membersOf(before + 1));
+    const byScore = membersOf(1).flatMap((_, place) => bySteps.map((added) => added[place] as string));
+    expect(await redis.zrange('large:zset', 0, '-1')).toEqual(byScore);
+    expect(await redis.hmget('large:hash', ...byScore)).toEqual(byScore);
+    expect((await redis.smembers('large:set')).sort()).toEqual(byScore.toSorted());
+    expect(byScore).toContain(await redis.srandmember('large:set'));
     if (sql) await vi.waitFor(async () => expect((await sql.query('SELECT * FROM t')).rowCount).toBe(count), POLL);
   });
   const [rows] = await Promise.all([inShop(at, 'SELECT * FROM t'), inFirstGroup]);

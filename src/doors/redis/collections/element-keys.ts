@@ -75,9 +75,22 @@ export function hashBytes(hash: number): string {
   );
 }
 
+/** The short member that was met last, and its suffix: a write follows a read, and algebra asks other collections for what it visits. */
+let lastMember: string | undefined;
+let lastSuffix = '';
+
 /** What follows 'd' for a member. */
 export function memberSuffix(member: string): string {
-  return hashBytes(memberHash(member)) + memberPart(member);
+  if (member === lastMember) return lastSuffix;
+  const suffix = hashBytes(memberHash(member)) + memberPart(member);
+  noteSuffix(member, suffix);
+  return suffix;
+}
+
+export function noteSuffix(member: string, suffix: string): void {
+  if (member.length > MEMBER_BYTES_MAX) return;
+  lastMember = member;
+  lastSuffix = suffix;
 }
 
 /** The hash of what follows 'd'. */

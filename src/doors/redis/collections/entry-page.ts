@@ -32,9 +32,10 @@ export function entryBytes(key: string, data: Buffer): number {
   return packedTextBytes(key) + sizeOfVarint(data.length) + data.length;
 }
 
-export function seek(page: Buffer, key: string): Spot {
-  let index = 0;
-  for (const reader = new PackedReader(page, 0); !reader.done; index += 1) {
+/** `below`: the spot in this page of a key that is not higher. */
+export function seek(page: Buffer, key: string, below?: Spot): Spot {
+  let index = below?.index ?? 0;
+  for (const reader = new PackedReader(page, below?.from ?? 0); !reader.done; index += 1) {
     const from = reader.at;
     reader.next();
     const order = compare(page, reader.start, reader.end, key);

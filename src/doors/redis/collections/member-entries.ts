@@ -1,5 +1,5 @@
 /** What 'd' entries of hashes, sets and sorted sets have in common: which member they are about. */
-import { HASH_BYTES, isStandIn } from './element-keys.ts';
+import { HASH_BYTES, isStandIn, noteSuffix } from './element-keys.ts';
 import { NO_BYTES } from './entry-page.ts';
 
 /** Data of `fixed` bytes, then the member when it does not fit into the key. */
@@ -13,6 +13,13 @@ export function memberTail(member: string, part: string, fixed: number): Buffer 
 /** The member of an entry whose key part is `part` and whose data has `fixed` bytes before the member. */
 export function memberOf(part: string, data: Buffer, fixed: number): string {
   return isStandIn(part) ? data.latin1Slice(fixed) : part;
+}
+
+/** As `memberOf`, for an entry of the order of hashes. */
+export function memberOfSuffix(suffix: string, data: Buffer, fixed: number): string {
+  const member = memberOf(partOf(suffix), data, fixed);
+  noteSuffix(member, suffix);
+  return member;
 }
 
 /** The key part of a 'd' entry: member or stand-in. */

@@ -56,6 +56,8 @@ export class MemberPages {
   /** The page that was used last: a write follows a read, and algebra goes through the buckets in their order. */
   #bucket = -1;
   #page = NO_BYTES;
+  #lastKey = '';
+  #lastSpot: Spot | undefined;
 
   /** It keeps `layout` up to date. */
   constructor(space: ElementSpace, layout: PageLayout) {
@@ -82,7 +84,12 @@ export class MemberPages {
 
   /** Undefined without pages. */
   #spot(key: string): Spot | undefined {
-    return this.#layout.pages === 0 ? undefined : seek(this.#read(this.#bucketOf(key)), key);
+    if (this.#layout.pages === 0) return undefined;
+    const page = this.#read(this.#bucketOf(key));
+    const last = this.#lastSpot;
+    this.#lastSpot = seek(page, key, last?.page === page && this.#lastKey <= key ? last : undefined);
+    this.#lastKey = key;
+    return this.#lastSpot;
   }
 
   #bucketOf(key: string): number {

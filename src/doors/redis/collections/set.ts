@@ -10,7 +10,7 @@ import { memberSuffix, Order } from './element-keys.ts';
 import type { Entry } from './entry-page.ts';
 import { assertCanHold } from './gathering.ts';
 import type { LargePart } from './large-part.ts';
-import { memberOf, memberTail, partOf } from './member-entries.ts';
+import { memberOfSuffix, memberTail, partOf } from './member-entries.ts';
 import type { Draw } from './member-pages.ts';
 import { NOT_FOUND } from './packed-elements.ts';
 import { Encoding, packedTextBytes } from './payload.ts';
@@ -42,7 +42,7 @@ export class RedisSet extends Collection {
 
   visit(visit: (member: string) => boolean): void {
     if (this.large !== undefined) {
-      this.large.members.visit((suffix, data) => visit(memberOf(partOf(suffix), data, 0)));
+      this.large.members.visit((suffix, data) => visit(memberOfSuffix(suffix, data, 0)));
       return;
     }
     for (const member of this.packed.texts()) if (!visit(member)) return;
@@ -59,7 +59,7 @@ export class RedisSet extends Collection {
   /** Large sets: a step of SSCAN from a hash on; returns the hash to go on at, 0 at the end. */
   scanFrom(hash: number, count: number, visit: (member: string) => void): number {
     return (this.large as LargePart).members.scanFrom(hash, count, (suffix, data) =>
-      visit(memberOf(partOf(suffix), data, 0)),
+      visit(memberOfSuffix(suffix, data, 0)),
     );
   }
 
@@ -67,7 +67,7 @@ export class RedisSet extends Collection {
   pick(below: Draw): string {
     if (this.large === undefined) return this.packed.text(this.packed.offsetOf(below(this.count)));
     const { key, data } = this.large.members.pick(below);
-    return memberOf(partOf(key), data, 0);
+    return memberOfSuffix(key, data, 0);
   }
 
   /** So many different members, in random order. For a small part of them: the same may be drawn again. */
@@ -110,7 +110,7 @@ export class RedisSet extends Collection {
 
   /** Makes these the only members. They differ from each other. For new sets, and for SPOP of most members. */
   replace(members: Iterable<string>): void {
-    const all = new Set(members);
+    const all = [...members];
     let bytes = 0;
     let count = 0;
     if (this.raw === undefined) this.encoding = Encoding.intset;
@@ -119,8 +119,8 @@ export class RedisSet extends Collection {
       count += 1;
       this.#noteEncoding(member, count);
     }
-    if (this.large !== undefined || this.isPast(all.size, bytes)) this.#grow(all);
-    else this.packed.replaceAll(this.encoding === Encoding.intset ? [...all].sort(byNumber) : all);
+    if (this.large !== undefined || this.isPast(all.length, bytes)) this.#grow(all);
+    else this.packed.replaceAll(this.encoding === Encoding.intset ? all.sort(byNumber) : all);
   }
 
   /** Of the first packed integer above `member`. Those of one sign are ordered by their lengths, then by their digits. */

@@ -20,7 +20,7 @@ import { Collection, type CollectionContext, type CollectionTraits } from './col
 import { isStandIn, KEPT_BYTES, memberSuffix, Order, SCORE_BYTES, scoreBytes, scoreOfBytes } from './element-keys.ts';
 import { byKey, type Entry, NO_BYTES } from './entry-page.ts';
 import type { LargePart } from './large-part.ts';
-import { byBytes, memberOf, memberTail, partOf } from './member-entries.ts';
+import { byBytes, memberOf, memberOfSuffix, memberTail, partOf } from './member-entries.ts';
 import { NOT_FOUND } from './packed-elements.ts';
 import { Encoding, packedTextBytes } from './payload.ts';
 import { entryOfRank, type ScoreOrder } from './score-order.ts';
@@ -156,7 +156,7 @@ export class RedisSortedSet extends Collection {
     if (this.large === undefined || this.large.expiring > 0) this.visitRanks(0, this.count, false, visit);
     else {
       this.large.members.visit((suffix, data) =>
-        visit(memberOf(partOf(suffix), data, DOUBLE_BYTES), data.readDoubleBE(0)),
+        visit(memberOfSuffix(suffix, data, DOUBLE_BYTES), data.readDoubleBE(0)),
       );
     }
   }
@@ -166,7 +166,7 @@ export class RedisSortedSet extends Collection {
     const large = this.large as LargePart;
     return large.members.scanFrom(hash, count, (suffix, data) => {
       const score = data.readDoubleBE(0);
-      if (!isStale(large, suffix, score)) visit(memberOf(partOf(suffix), data, DOUBLE_BYTES), score);
+      if (!isStale(large, suffix, score)) visit(memberOfSuffix(suffix, data, DOUBLE_BYTES), score);
     });
   }
 
