@@ -21,27 +21,24 @@ import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { copyToDatabase, databaseAt } from './generic-move.ts';
 import { changesAll } from './scripting.ts';
 
-/** Counts the keys for which `act` is true. */
-function countKeys(context: CommandContext, act: (slot: number, key: string) => boolean): void {
+function runDel(context: CommandContext): void {
+  const { request, reply, keyspace } = context;
+  if (request.count === 2) {
+    reply.constant(keyspace.remove(context.slot, context.key(1)) ? Constant.one : Constant.zero);
+    return;
+  }
   let count = 0;
   const keys: string[] = [];
   // All keys are looked at before the first is changed: one that is too long ends the command.
-  for (let index = 1; index < context.request.count; index += 1) keys.push(context.key(index));
-  for (const [position, key] of keys.entries()) if (act(context.slotAt(position + 1), key)) count += 1;
-  context.reply.integer(count);
-}
-
-function runDel(context: CommandContext): void {
-  if (context.request.count === 2) {
-    const removed = context.keyspace.remove(context.slot, context.key(1));
-    context.reply.constant(removed ? Constant.one : Constant.zero);
-    return;
-  }
-  countKeys(context, (slot, key) => context.keyspace.remove(slot, key));
+  for (let index = 1; index < request.count; index += 1) keys.push(context.key(index));
+  for (const [position, key] of keys.entries()) if (keyspace.remove(context.slotAt(position + 1), key)) count += 1;
+  reply.integer(count);
 }
 
 function runExists(context: CommandContext): void {
-  countKeys(context, (slot, key) => context.keyspace.find(slot, key) !== undefined);
+  let count = 0;
+  for (let index = 1; index < context.request.count; index += 1) if (context.findAt(index) !== undefined) count += 1;
+  context.reply.integer(count);
 }
 
 const multiShardSum = ['request_policy:multi_shard', 'response_policy:agg_sum'] as const;

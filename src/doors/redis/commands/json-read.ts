@@ -93,7 +93,7 @@ export const mget = {
     reply.array(request.count - 2);
     for (let at = 1; at < request.count - 1; at += 1) {
       const slot = context.slotAt(at);
-      const stored = keyspace.find(slot, context.key(at));
+      const stored = context.findAt(at, slot);
       if (stored === undefined || typeOf(stored) !== ValueType.json) reply.null();
       else if (path.isRoot) writeWhole(reply, new StoredText(keyspace, slot, stored), path);
       else {

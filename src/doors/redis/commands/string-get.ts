@@ -40,11 +40,11 @@ export const mget = {
   keys: [allKeys(1, 1, 'RO', 'access')],
   split: 'array',
   run(context: CommandContext): void {
-    const { request, reply, keyspace } = context;
+    const { request, reply } = context;
     reply.array(request.count - 1);
     for (let index = 1; index < request.count; index += 1) {
       const slot = context.slotAt(index);
-      const value = keyspace.find(slot, context.key(index));
+      const value = context.findAt(index, slot);
       if (value === undefined || typeOf(value) !== ValueType.string) reply.null();
       else replyString(context, slot, value);
     }

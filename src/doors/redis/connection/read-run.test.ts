@@ -56,6 +56,8 @@ test('the reads before a protocol error are answered', async () => {
 const replica = () => (doors.cluster.stores[0] as RigTablet).replica;
 
 test('clock and lease are looked at once for a run, the lease last', async () => {
+  // On a busy machine the turn's budget would end the run.
+  vi.spyOn(doors.clock, 'monotonic_ms').mockReturnValue(doors.clock.monotonic_ms());
   const looks: string[] = [];
   let now_ms = doors.clock.wall_ms();
   vi.spyOn(doors.clock, 'wall_ms').mockImplementation(() => looks.push('clock') && ++now_ms);

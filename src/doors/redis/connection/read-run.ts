@@ -19,6 +19,7 @@ import { KeyRun, RUN_KEY_BYTES_MAX } from '../../../storage/overlay/key-run.ts';
 import type { HotKeys } from '../../common/hot-keys.ts';
 import { ImmediateRead } from '../execution/immediate-read.ts';
 import { CROSS_SLOT, commonSlot } from '../execution/routing.ts';
+import { SpreadKeys } from '../execution/spread-keys.ts';
 import { homeSlot } from '../keys/databases.ts';
 import { loadMetaKey, META_BYTES_MAX } from '../keys/key-layout.ts';
 import type { OutputAssembler } from '../protocol/output.ts';
@@ -36,7 +37,7 @@ const READS_MAX = threshold('redis.runReads', 64);
 const NO_KEY = -1;
 const NO_REQUEST = Request.of();
 
-export interface RunReader extends ReplyOwner, Pick<ClientConnection, 'physicalDatabase' | 'resp3'> {
+export interface RunReader extends ReplyOwner, Pick<ClientConnection, 'kind' | 'physicalDatabase' | 'resp3'> {
   readonly link: Link;
   /** It has to read its replies before it gets more. */
   readonly awaitsClient: boolean;
@@ -68,6 +69,7 @@ export class ReadRun {
   readonly #read: ImmediateRead;
   readonly #reads = Array.from({ length: READS_MAX.value }, () => new Read());
   readonly #keys = new KeyRun(this.#reads.length);
+  readonly #spread: SpreadKeys;
   #count = 0;
   /** Connections whose input waits for the last of the turn's. */
   readonly #joined: RunReader[] = [];
@@ -77,6 +79,7 @@ export class ReadRun {
     this.#output = output;
     this.#hotKeys = hotKeys;
     this.#read = new ImmediateRead(door.executor);
+    this.#spread = new SpreadKeys(door.executor);
   }
 
   get isFull(): boolean {
@@ -103,19 +106,23 @@ export class ReadRun {
     const { executor, router } = this.#door;
     if (request.weight() > REQUEST_BYTES_MAX) return false;
     const slot = commonSlot(command, request, reader.physicalDatabase);
-    if (slot === CROSS_SLOT || executor.claims.isToBeWritten(slot)) return false;
-    const overlay = router.overlayLedHere(homeSlot(slot));
-    if (overlay === undefined) return false;
+    let key = NO_KEY;
+    if (slot !== CROSS_SLOT) {
+      const overlay = router.overlayLedHere(homeSlot(slot));
+      if (overlay === undefined || executor.claims.isToBeWritten(slot)) return false;
+      const index = command.singleKeyIndex;
+      if (index !== 0 && request.length(index) <= RUN_KEY_BYTES_MAX - META_BYTES_MAX) {
+        key = this.#keys.count;
+        loadMetaKey(this.#keys.add(overlay), slot, request.buffer, request.start(index), request.end(index));
+      }
+    } else if (reader.kind !== 'single' || command.spec.split === undefined) return false;
     const read = this.#reads[this.#count++] as Read;
     read.reader = reader;
     read.command = command;
     read.request = request;
     read.position = position;
     read.slot = slot;
-    const index = command.singleKeyIndex;
-    read.key = index !== 0 && request.length(index) <= RUN_KEY_BYTES_MAX - META_BYTES_MAX ? this.#keys.count : NO_KEY;
-    if (read.key !== NO_KEY)
-      loadMetaKey(this.#keys.add(overlay), slot, request.buffer, request.start(index), request.end(index));
+    read.key = key;
     return true;
   }
 
@@ -172,7 +179,12 @@ export class ReadRun {
     const { statistics } = this.#door;
     const read = this.#read;
     read.keyValue = key === NO_KEY ? undefined : this.#keys.take(key);
-    if (command === undefined || !read.answer(reader, command, request, slot)) return false;
+    if (command === undefined) return false;
+    const isAnswered =
+      slot === CROSS_SLOT
+        ? read.answerSpread(reader, command, request, this.#spread)
+        : read.answer(reader, command, request, slot);
+    if (!isAnswered) return false;
     command.calls += 1;
     if (statistics.monitor.isSampled()) this.#sample(command, request);
     if (read.replyForm === ReplyForm.bytes && read.replyBuffer[0] === MINUS) statistics.noteError(read.replyBuffer);

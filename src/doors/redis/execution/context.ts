@@ -54,6 +54,13 @@ export interface ScriptRunner {
   runFunction(context: CommandContext, isReadOnly: boolean): void;
 }
 
+/** What has been looked up for a command that may be split, by the index of the argument. */
+export interface FoundKeys {
+  readonly slots: ArrayLike<number>;
+  /** The stored metadata, also of a key whose time has come. */
+  readonly values: readonly (Buffer | undefined)[];
+}
+
 /** Commands that look at a key without counting as a use of it. */
 const INSPECTS = /^(object|memory|debug|type|exists|p?ttl|p?expiretime|@watch|@exec)\b/;
 
@@ -91,6 +98,7 @@ export class CommandContext {
   isDiskFull = false;
   /** CLIENT NO-TOUCH. */
   noTouch = false;
+  found: FoundKeys | undefined;
   /** The key that was asked for last: a run of reads asks before the command does. */
   #key = '';
   #keyOf: Request | undefined;
@@ -188,8 +196,16 @@ export class CommandContext {
 
   /** The slot of the key that argument `index` is: for commands that may be split over slots. */
   slotAt(index: number): number {
+    if (this.found !== undefined) return this.found.slots[index] as number;
     if (isDatabaseSlot(this.slot)) return this.slot;
     return slotOf(this.request.buffer, this.request.start(index), this.request.end(index));
+  }
+
+  /** `Keyspace.find` for the key that argument `index` is, in a read that may be split over slots. */
+  findAt(index: number, slot = this.slotAt(index)): Buffer | undefined {
+    const key = this.key(index);
+    if (this.found !== undefined) this.keyspace.know(slot, key, this.found.values[index]);
+    return this.keyspace.find(slot, key);
   }
 
   /** A 64-bit integer argument; throws Redis's error for anything else. */

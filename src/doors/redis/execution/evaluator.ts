@@ -24,7 +24,7 @@ import { SlowLog } from '../stats/slow-log.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
 import { Histogram, Timings } from '../stats/timings.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
-import { CommandContext, type RunnableCommand, type ScriptRunner } from './context.ts';
+import { CommandContext, type FoundKeys, type RunnableCommand, type ScriptRunner } from './context.ts';
 import type { DatabaseMap } from './database-map.ts';
 import { hasKeysIn } from './routing.ts';
 import type { Topology } from './topology.ts';
@@ -41,6 +41,8 @@ export interface Evaluation extends ReplyHolder {
   readonly replyBytes: number;
   /** Of a read of one key: its metadata, or null for none, where that was looked up already. */
   readonly keyValue?: Buffer | null | undefined;
+  /** The same for a read of several keys. */
+  readonly found?: FoundKeys | undefined;
   /** Nothing worth timing has happened since the last evaluation ended, so one reading of the clock serves both. */
   readonly follows?: boolean;
   /** Set above -1 when nothing was done, since the command belongs to that slot. */
@@ -161,6 +163,7 @@ export class Evaluator {
     context.commandName = command.fullName;
     context.keyspace.bind(transaction);
     reply.begin(operation.resp3);
+    context.found = operation.found;
     context.user = null;
     context.wait = undefined;
     context.hasWaited = false;

@@ -6,6 +6,7 @@ import { Constant, ReplyForm } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
 import type { Command } from '../table/command-table.ts';
 import type { Evaluation, Evaluator } from './evaluator.ts';
+import type { SpreadKeys } from './spread-keys.ts';
 
 const NO_REQUEST = Request.of();
 const ANY_TERM = -1;
@@ -22,6 +23,7 @@ export class ImmediateRead implements Evaluation {
   /** As for `ReplyWriter.takeInto`. */
   lentBytes_max = 0;
   keyValue: Buffer | null | undefined = undefined;
+  found: SpreadKeys | undefined = undefined;
   follows = false;
   readonly staleRead = false;
   wantedSlot = -1;
@@ -43,13 +45,38 @@ export class ImmediateRead implements Evaluation {
 
   /** Leaves the reply here. False when it would have to wait, go elsewhere or tell anybody: it is not counted then. */
   answer(owner: ReplyOwner, command: Command, request: Request, keySlot: number): boolean {
+    this.#begin(owner, command, request, keySlot);
+    return this.#count(this.#evaluator.router.readNow(homeSlot(keySlot), this));
+  }
+
+  /** The same for a read whose keys are in several slots. */
+  answerSpread(owner: ReplyOwner, command: Command, request: Request, keys: SpreadKeys): boolean {
+    try {
+      if (!keys.find(command, request)) return this.#count(false);
+      this.#begin(owner, command, request, keys.slots[1] as number);
+      this.found = keys;
+      this.execute(keys);
+      return this.#count(true);
+    } catch (error) {
+      if (!(error instanceof RefusedError)) throw error;
+      return this.#count(false);
+    } finally {
+      this.found = undefined;
+      keys.clear();
+    }
+  }
+
+  #begin(owner: ReplyOwner, command: Command, request: Request, keySlot: number): void {
     this.owner = owner;
     this.command = command;
     this.request = request;
     this.keySlot = keySlot;
-    this.follows = this.#evaluator.router.readNow(homeSlot(keySlot), this);
-    if (this.follows) this.#evaluator.record(this);
-    return this.follows;
+  }
+
+  #count(isAnswered: boolean): boolean {
+    this.follows = isAnswered;
+    if (isAnswered) this.#evaluator.record(this);
+    return isAnswered;
   }
 
   /** Lets go of the last request and its reply, which may be large. */

@@ -12,6 +12,7 @@ export function commonSlot(command: Command, request: Request, database: number)
   if (database !== 0) return slotOfDatabase(database);
   const single = command.singleKeyIndex;
   if (single !== 0) return slotOf(request.buffer, request.start(single), request.end(single));
+  if (command.spec.split !== undefined) return commonSlotBefore(request, command.splitKeysEnd(request));
   const keys = command.keyIndexes(request);
   let slot = 0;
   for (const [position, key] of (keys ?? []).entries()) {
@@ -19,6 +20,15 @@ export function commonSlot(command: Command, request: Request, database: number)
     if (position > 0 && its !== slot) return CROSS_SLOT;
     slot = its;
   }
+  return slot;
+}
+
+/** Without a list of the keys, since the second one mostly decides. */
+function commonSlotBefore(request: Request, end: number): number {
+  if (end <= 1) return 0;
+  const slot = slotOf(request.buffer, request.start(1), request.end(1));
+  for (let index = 2; index < end; index += 1)
+    if (slotOf(request.buffer, request.start(index), request.end(index)) !== slot) return CROSS_SLOT;
   return slot;
 }
 

@@ -159,5 +159,5 @@ test('keys that nobody writes cost one call for each other leader, and local one
   await doors.cluster.elected();
   const submit = vi.spyOn(doors.cluster.router(1), 'submit');
   expect(await reader.line('MGET a b c')).toEqual(['0', '0', '0']);
-  expect([services(), submit.mock.calls.length]).toEqual([[], 3]);
+  expect([services(), submit.mock.calls.length]).toEqual([[], 0]);
 });
