@@ -4,6 +4,7 @@ import { TestClock } from '../../base/test-clock.test-support.ts';
 import { LongWork } from '../../tablet/long-work.ts';
 import { LeaderTransaction } from '../../tablet/tablet-transaction.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
+import { ReclaimSweep } from './keys/reclaim.ts';
 import type { Decoded, RawClient } from './raw-client.test-support.ts';
 
 const PATIENCE = { timeout: 20_000 };
@@ -135,6 +136,51 @@ test.each([0, 1])('SCAN and RANDOMKEY pass over few expired keys at a time in da
   expect([reply, entries < 1_000]).toEqual([null, true]);
   await client.line('SET alive v');
   for (let draw = 0; draw < 5; draw += 1) expect(await client.line('RANDOMKEY')).toBe('alive');
+});
+
+test('RANDOMKEY counts the keys of slots that have expired as a whole, and does not read them', async () => {
+  for (let tag = 0; tag < 40; tag += 1) await repeat(tag % 2 ? 100 : 600, "'SET', k .. i, i, 'PX', 1", `{${tag}}`);
+  doors.clock.offset_ms += 10;
+  const step = vi.spyOn(LongWork.prototype, 'step');
+  expect(await client.line('RANDOMKEY')).toBeNull();
+  expect(step.mock.calls.length).toBeLessThan(3_000);
+  for (const line of ['SET {38}z v', 'SET {38}z v EX 1000']) {
+    await client.line(line);
+    expect(await client.line('RANDOMKEY')).toBe('{38}z');
+  }
+});
+
+test('RANDOMKEY reads neither all counts nor a whole slot, and can draw any key', async () => {
+  await client.last(Array.from({ length: 400 }, (_, index) => `SET k${index} v`).join('|'));
+  await repeat(400, "'SET', k .. i, i");
+  await client.line('DBSIZE');
+  const drawn = new Set<string>();
+  for (let draw = 0; draw < 100; draw += 1) {
+    const { reply, entries } = await measured('RANDOMKEY');
+    expect(entries).toBeLessThan(10);
+    drawn.add(String(reply));
+  }
+  const tagged = [...drawn].filter((key) => key.startsWith('{k}')).length;
+  expect(Math.min(tagged, drawn.size - tagged)).toBeGreaterThan(25);
+});
+
+test('writes that leave nothing to remove cause no scan', async () => {
+  await client.line('SET first v EX 1000');
+  doors.clock.standStill = false;
+  const run = vi.spyOn(ReclaimSweep.prototype, 'run');
+  const isAsleep = () => doors.cluster.routers.every(({ scheduler }) => scheduler.plannedCount <= 1);
+  await vi.waitUntil(() => run.mock.calls.length >= 4 && isAsleep(), PATIENCE);
+  run.mockClear();
+  const scan = vi.spyOn(LeaderTransaction.prototype, 'scan');
+  await client.line('SET first w EX 1000');
+  await vi.waitUntil(() => run.mock.calls.length > 0 && isAsleep(), PATIENCE);
+  expect(scan).not.toHaveBeenCalled();
+});
+
+test('XPENDING reads no more entries than it is asked for', async () => {
+  await repeat(300, "'XADD', k, i, 'f', i");
+  await client.last('XGROUP CREATE {k} g 0|XREADGROUP GROUP g c STREAMS {k} >');
+  expect((await measured('XPENDING {k} g - + 10')).entries).toBeLessThan(20);
 });
 
 test.each([10, -10])('HRANDFIELD %d passes over expired fields once', async (count) => {

@@ -7,11 +7,11 @@ import { GatheredTexts } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { queuedRequests } from '../execution/named-keys.ts';
 import { EXPIRED_PASSED_MAX, parseCursor, scanDatabase, scanRange } from '../execution/scan.ts';
-import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../execution/visit-counts.ts';
+import { countExpiring, countKeys, slotsWithKeys, totalIn, visitCounts } from '../execution/visit-counts.ts';
 import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../keys/databases.ts';
 import { globMatches } from '../keys/glob.ts';
-import { metaKey, metaRangeStart, slotRanges } from '../keys/key-layout.ts';
-import { countsDeleted } from '../keys/key-totals.ts';
+import { metaKey, metaRangeEnd, metaRangeStart, slotRanges } from '../keys/key-layout.ts';
+import { countsDeleted, type Total } from '../keys/key-totals.ts';
 import { POSITION_BITS } from '../keys/scan-hash.ts';
 import { STAMP_ABSENT, stampOf } from '../keys/value.ts';
 import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
@@ -230,22 +230,15 @@ export const randomStep = {
   arity: 4,
   flags: ['readonly'],
   run(context: CommandContext): void {
-    const { first, last } = slotArguments(context);
-    const counts: { slot: number; count: number }[] = [];
-    let total = 0;
-    visitCounts(context, first, last, (slot, count) => {
-      counts.push({ slot, count });
-      total += count;
-      return true;
-    });
-    const drawn = Math.floor((Number(context.request.string(3)) / 0x1_0000_0000) * total);
+    const total = totalIn(context, slotArguments(context));
+    const draw = Number(context.request.string(3));
     context.reply.array(2);
-    context.reply.integer(total);
+    context.reply.integer(total.keys);
     let left = EXPIRED_PASSED_MAX.value;
     const goesOn = (): boolean => --left > 0;
-    const key = isDatabaseSlot(first)
-      ? keyNear(context, Number(context.request.string(3)), goesOn)
-      : keyAt(context, counts, drawn, goesOn);
+    const key = isDatabaseSlot(total.first)
+      ? keyNear(context, draw, goesOn)
+      : keyAt(context, total, Math.floor((draw / 0x1_0000_0000) * total.keys), goesOn);
     if (key === undefined) context.reply.null();
     else context.reply.text(key);
   },
@@ -263,28 +256,25 @@ export function keyNear(context: CommandContext, draw: number, goesOn?: () => bo
   return found;
 }
 
-/** The key at position `drawn`, or one near it that has not expired, from the start again at the end. */
-function keyAt(
-  context: CommandContext,
-  counts: readonly { slot: number; count: number }[],
-  drawn: number,
-  goesOn: () => boolean,
-): string | undefined {
-  let before = drawn;
-  let start = 0;
-  for (const { count } of counts) {
-    if (before < count) break;
-    before -= count;
-    start += 1;
-  }
+/** The key at position `drawn`, or the next one that has not expired, from the start again at the end. */
+function keyAt({ keyspace }: CommandContext, total: Total, drawn: number, goesOn: () => boolean): string | undefined {
+  const { first, bySlot, keys } = total;
+  if (keys === 0) return undefined;
+  let [start, before] = [0, drawn];
+  for (; before >= (bySlot[start] as number); start += 1) before -= bySlot[start] as number;
+  let from = keyspace.transaction.keyAt(metaRangeStart(first + start, 0), metaRangeEnd(first + start), before);
   let found: string | undefined;
   const take = (key: string): boolean => {
     found = key;
-    return before-- > 0;
+    return false;
   };
-  for (const { slot } of [...counts.slice(start), ...counts.slice(0, start)]) {
-    context.keyspace.scanSlot(slot, take, undefined, goesOn);
+  // The first slot comes again at the end, for its keys before the drawn one.
+  for (let step = 0; step <= bySlot.length; step += 1) {
+    const at = (start + step) % bySlot.length;
+    if (bySlot[at] === 0) continue;
+    keyspace.scanSlot(first + at, take, from, goesOn);
     if (found !== undefined || !goesOn()) break;
+    from = undefined;
   }
   return found;
 }

@@ -80,11 +80,11 @@ function selectPending(context: CommandContext): PendingEntry[] {
   const count = context.number(at + 2);
   const range = { start: parseStart(request.string(at)), end: parseEnd(request.string(at + 1)) };
   const group = groupOf(context);
-  const hasOwner = at + 3 < request.count;
-  const owner = hasOwner ? group.consumer(context.element(at + 3)) : undefined;
+  if (at + 3 === request.count) return group.idleIn({ ...range, count }, context.now_ms, idle_ms_min).due;
+  const owner = group.consumer(context.element(at + 3));
   const found: PendingEntry[] = [];
   const gathering = new Gathering();
-  if (hasOwner && owner === undefined) return found;
+  if (owner === undefined) return found;
   for (const entry of group.walkPending(range, owner)) {
     if (found.length >= count) break;
     if (idle_ms(context, entry) < idle_ms_min) continue;

@@ -1,19 +1,17 @@
 /** Streams: ranges, and reading what is new, alone or in a group. */
 
 import { READERS } from '../blocking/wait.ts';
-import { Gathering } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { ValueType } from '../keys/value.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { Request } from '../protocol/request.ts';
-import { ALL_IDS, type ConsumerGroup, oneMore, type PendingEntry } from '../streams/group.ts';
+import { ALL_IDS, type ConsumerGroup, oneMore } from '../streams/group.ts';
 import { formatId, ID_MAX, parseEnd, parseId, parseStart, type StreamId } from '../streams/id.ts';
 import { findReadOption, OPTION_WIDTHS } from '../streams/read-options.ts';
 import { findStream, RedisStream } from '../streams/stream.ts';
 import { type CommandSpec, oneKey, streamKeys } from '../table/command-spec.ts';
 import {
   elapsed_ms,
-  idle_ms,
   type ListedEntry,
   requireGroup,
   seeConsumer,
@@ -192,16 +190,8 @@ function claimAndDeliver(
   read: Read,
   idle_ms_min: number,
 ): ListedEntry[] {
-  const due: PendingEntry[] = [];
-  const gathering = new Gathering();
-  for (const entry of group.walkPending(ALL_IDS)) {
-    const left_ms = idle_ms_min - idle_ms(context, entry);
-    if (left_ms > 0) read.due_ms = Math.min(read.due_ms, left_ms);
-    else {
-      gathering.hold(1);
-      due.push(entry);
-    }
-  }
+  const { due, next_ms } = group.idleIn(ALL_IDS, context.now_ms, idle_ms_min);
+  read.due_ms = Math.min(read.due_ms, next_ms);
   context.keyspace.written.write(2 * Math.min(due.length, read.count));
   const claimed: ListedEntry[] = [];
   for (const { id, delivered_ms, deliveries } of due.sort((a, b) => a.delivered_ms - b.delivered_ms)) {

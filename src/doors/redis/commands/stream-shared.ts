@@ -2,7 +2,7 @@
 import type { CommandContext } from '../execution/context.ts';
 import { oneLine, replyError } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
-import { type Consumer, ConsumerGroup, isReleased, type PendingEntry } from '../streams/group.ts';
+import { type Consumer, ConsumerGroup, idleSince, type PendingEntry } from '../streams/group.ts';
 import { formatId, type StreamId } from '../streams/id.ts';
 import { findStream, openFields, type RedisStream } from '../streams/stream.ts';
 
@@ -50,9 +50,8 @@ export function elapsed_ms({ now_ms }: CommandContext, since_ms: number): number
   return Math.max(0, now_ms - since_ms);
 }
 
-/** What was released is due for any claim. */
-export function idle_ms(context: CommandContext, entry: PendingEntry): number {
-  return isReleased(entry) ? Number.POSITIVE_INFINITY : elapsed_ms(context, entry.delivered_ms);
+export function idle_ms({ now_ms }: CommandContext, { delivered_ms, consumer }: PendingEntry): number {
+  return idleSince(delivered_ms, consumer !== '', now_ms);
 }
 
 export function subcommandSyntaxError({ request }: CommandContext): never {

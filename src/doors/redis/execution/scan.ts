@@ -18,7 +18,7 @@ import { metaKey, metaRangeStart } from '../keys/key-layout.ts';
 import { POSITION_BITS, scanHash } from '../keys/scan-hash.ts';
 import { TYPE_NAMES, typeOf } from '../keys/value.ts';
 import type { CommandContext } from './context.ts';
-import { visitCounts } from './visit-counts.ts';
+import { haveAllExpired, visitCounts } from './visit-counts.ts';
 
 const POSITION_RANGE = 2 ** POSITION_BITS;
 const STORED_ORDER = SLOT_COUNT * POSITION_RANGE;
@@ -28,6 +28,10 @@ export const WHOLE_SLOT_KEYS_MAX = threshold('redis.wholeSlotKeys', 512);
 const PARTS_MAX = 64;
 /** Keys that have expired and that one step passes over, beyond its count. */
 export const EXPIRED_PASSED_MAX = threshold('redis.expiredPassed', 256);
+
+/** The same for whole slots, whose keys are only counted. The look at a slot costs as much as to count `SLOT_LOOK_KEYS`. */
+const EXPIRED_COUNTED_MAX = threshold('redis.expiredCounted', 16_384);
+const SLOT_LOOK_KEYS = 64;
 
 export interface ScanPlace {
   readonly slot: number;
@@ -84,7 +88,27 @@ export function scanRange(
     // Fewer slots than asked for are left only at the end of the range.
     if (sizes < count) next = undefined;
   }
-  return { keys, next: next ?? { slot: last + 1, position: 0 } };
+  next ??= { slot: last + 1, position: 0 };
+  // Only the first step in a slot asks whether it has expired as a whole.
+  const isStillInSlot = next.slot === place.slot && place.position !== 0;
+  return { keys, next: keys.length > 0 || isStillInSlot ? next : behindExpiredSlots(context, next, last) };
+}
+
+/** Passes over slots all of whose keys have expired. */
+function behindExpiredSlots(context: CommandContext, place: ScanPlace, last: number): ScanPlace {
+  const slots: { slot: number; size: number }[] = [];
+  let next = place;
+  for (let left = EXPIRED_COUNTED_MAX.value, wanted = 1; left > 0; wanted *= 2) {
+    slots.length = 0;
+    visitCounts(context, next.slot, last, (slot, size) => slots.push({ slot, size }) < wanted);
+    if (slots.length === 0) return { slot: last + 1, position: 0 };
+    for (const { slot, size } of slots) {
+      if (size > left || !haveAllExpired(context, slot, size)) return next;
+      left -= Math.max(size, SLOT_LOOK_KEYS);
+      next = { slot: slot + 1, position: 0 };
+    }
+  }
+  return next;
 }
 
 /** `rest`: the position to go on at; -1 when the slot is done. */

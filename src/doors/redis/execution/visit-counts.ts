@@ -5,11 +5,12 @@ import {
   countKey,
   countRangeEnd,
   KEY_MOMENTS,
+  momentKey,
   momentRangeEnd,
   momentRangeStart,
   slotOfKey,
 } from '../keys/key-layout.ts';
-import { totalOfKeys } from '../keys/key-totals.ts';
+import { type Total, totalOfKeys } from '../keys/key-totals.ts';
 import { WALK_START, walkKeys } from '../keys/key-walk.ts';
 import { countOf } from '../keys/keyspace.ts';
 import { expireOf } from '../keys/value.ts';
@@ -38,18 +39,30 @@ export function slotsWithKeys(context: CommandContext, first: number, last: numb
 }
 
 export function countKeys(context: CommandContext, range: SlotRange): number {
-  const { keyspace } = context;
-  if (range.first === range.last) return keyspace.count(range.first);
-  return totalOfKeys(keyspace.transaction, range, () => addUpCounts(context, range));
+  return totalIn(context, range).keys;
 }
 
-function addUpCounts(context: CommandContext, { first, last }: SlotRange): number {
-  let sum = 0;
-  visitCounts(context, first, last, (_slot, count) => {
-    sum += count;
+export function totalIn(context: CommandContext, range: SlotRange): Readonly<Total> {
+  const { keyspace } = context;
+  if (range.first !== range.last) return totalOfKeys(keyspace.transaction, range, () => addUpCounts(context, range));
+  const keys = keyspace.count(range.first);
+  return { ...range, keys, bySlot: Float64Array.of(keys) };
+}
+
+function addUpCounts(context: CommandContext, { first, last }: SlotRange): Total {
+  const total = { first, last, keys: 0, bySlot: new Float64Array(last - first + 1) };
+  visitCounts(context, first, last, (slot, count) => {
+    total.keys += count;
+    total.bySlot[slot - first] = count;
     return true;
   });
-  return sum;
+  return total;
+}
+
+/** Whether the time of all `count` keys of a slot has come. It only counts in the index of moments, which is far cheaper than to read them. */
+export function haveAllExpired({ keyspace }: CommandContext, slot: number, count: number): boolean {
+  const [lo, hi] = [momentRangeStart(KEY_MOMENTS, slot), momentKey(KEY_MOMENTS, slot, keyspace.now_ms + 1, '')];
+  return keyspace.transaction.keyAt(lo, hi, count - 1) !== undefined;
 }
 
 const EXACT_MAX = 1_000;

@@ -2,7 +2,7 @@
  * Where each slot's part of an index of moments (key-layout.ts) begins, so that a leader finds what is due without looking at the
  * other slots, or at entries that it has removed. It belongs to a `Transaction.lineage`, and is learned again with the next one.
  *
- * Invariant: no entry of a slot lies below its floor. A floor that is too low costs one look.
+ * Invariant: no entry of a slot lies below its floor, and no floor before `soonest_ms`. Either costs one look if it is too low.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { COLD_READ, type Transaction } from '../../../tablet/operation.ts';
@@ -35,6 +35,7 @@ export class DueSlots {
   readonly #floors = new Map<number, ByteKey>();
   /** Those of the floors, from the first slot on. */
   readonly #moments_ms: Float64Array;
+  #soonest_ms = UNKNOWN;
   #last = -1;
 
   constructor({ lineage = {} }: Transaction, index: MomentIndex, range: TabletRange) {
@@ -48,10 +49,7 @@ export class DueSlots {
   }
 
   get soonest_ms(): number {
-    const moments_ms = this.#moments_ms;
-    let soonest_ms = NONE;
-    for (let at = 0; at < moments_ms.length; at += 1) soonest_ms = Math.min(soonest_ms, moments_ms[at] as number);
-    return soonest_ms;
+    return this.#soonest_ms;
   }
 
   /**
@@ -74,6 +72,7 @@ export class DueSlots {
     const { now_ms } = transaction;
     const { length } = this.#moments_ms;
     const entries: ByteKey[] = [];
+    if (now_ms < this.#soonest_ms) return entries;
     let isCold = false;
     for (let step = 1, looks = 0; step <= length && looks < limit && entries.length < limit; step += 1) {
       const at = (this.#last + step) % length;
@@ -118,18 +117,23 @@ export class DueSlots {
     const floor_ms = this.#moments_ms[at] as number;
     if (moment_ms > floor_ms || (moment_ms === floor_ms && entry >= (this.#floors.get(slot) ?? ''))) return;
     this.#moments_ms[at] = moment_ms;
+    this.#soonest_ms = Math.min(this.#soonest_ms, moment_ms);
     this.#floors.set(slot, entry);
   }
 
   /** Slots take turns, so that a crowded one delays no other. */
   #nextDue(now_ms: number): number | undefined {
+    if (now_ms < this.#soonest_ms) return undefined;
     const moments_ms = this.#moments_ms;
+    let soonest_ms = NONE;
     for (let left = moments_ms.length, at = this.#last; left > 0; left -= 1) {
       at = at + 1 === moments_ms.length ? 0 : at + 1;
-      if ((moments_ms[at] as number) > now_ms) continue;
+      soonest_ms = Math.min(soonest_ms, moments_ms[at] as number);
+      if (soonest_ms > now_ms) continue;
       this.#last = at;
       return at;
     }
+    this.#soonest_ms = soonest_ms;
     return undefined;
   }
 }

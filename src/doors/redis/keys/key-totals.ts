@@ -1,13 +1,15 @@
 /**
- * How many keys of database 0 a tablet has. Its leader adds up the counts of the slots when it is first asked, and follows
- * their changes from then on. A total belongs to a `Transaction.lineage`, so it is forgotten with a term or a dropped write.
+ * How many keys of database 0 a tablet has, and each of its slots. Its leader reads the counts when it is first asked, and follows
+ * their changes from then on. They belong to a `Transaction.lineage`, so they are forgotten with a term or a dropped write.
  */
 import type { Transaction } from '../../../tablet/operation.ts';
 import { isDatabaseSlot, type SlotRange } from './databases.ts';
 import { countKey } from './key-layout.ts';
 
-interface Total extends SlotRange {
+export interface Total extends SlotRange {
   keys: number;
+  /** From the first slot on. */
+  readonly bySlot: Float64Array;
 }
 
 interface Kept {
@@ -27,12 +29,12 @@ function keptOf({ lineage }: Transaction): Kept {
   return kept;
 }
 
-export function totalOfKeys(transaction: Transaction, { first, last }: SlotRange, addUp: () => number): number {
+export function totalOfKeys(transaction: Transaction, { first, last }: SlotRange, addUp: () => Total): Readonly<Total> {
   const kept = keptOf(transaction);
-  if (kept.total?.first !== first || kept.total.last !== last) kept.total = { first, last, keys: addUp() };
+  if (kept.total?.first !== first || kept.total.last !== last) kept.total = addUp();
   // Writes commit in their order, so an answer that has read the last one waits for all that it counts.
   if (kept.changedSlot !== undefined) transaction.get(countKey(kept.changedSlot));
-  return kept.total.keys;
+  return kept.total;
 }
 
 /** After the count was written. */
@@ -41,7 +43,9 @@ export function countChanged(transaction: Transaction, slot: number, by: number)
   const kept = keptOf(transaction);
   const { total } = kept;
   kept.changedSlot = slot;
-  if (total !== undefined && total.first <= slot && slot <= total.last) total.keys += by;
+  if (total === undefined || slot < total.first || slot > total.last) return;
+  total.keys += by;
+  (total.bySlot[slot - total.first] as number) += by;
 }
 
 /** After the counts of some slots from `first` on were deleted. */

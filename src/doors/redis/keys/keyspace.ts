@@ -43,6 +43,7 @@ import {
   storedKeyOf,
 } from './key-layout.ts';
 import { countChanged } from './key-totals.ts';
+import { queueForReclaim } from './reclaim.ts';
 import { ScanBookmarks } from './scan-bookmarks.ts';
 import {
   copyStamp,
@@ -326,7 +327,7 @@ export class Keyspace {
 
   /** Gives the elements of a collection to the background (reclaim.ts), however many they are. */
   discard(slot: number, id: string): void {
-    this.#transaction.put(reclaimKey(slot, id), EMPTY);
+    queueForReclaim(this.#transaction, slot, id);
   }
 
   /**

@@ -15,6 +15,7 @@ import {
   afterPrefix,
   collectionIdOfReclaimKey,
   elementPrefix,
+  reclaimKey,
   reclaimRangeEnd,
   reclaimRangeStart,
   slotOfKey,
@@ -23,6 +24,16 @@ import {
 const BATCH_COLLECTIONS = threshold('redis.reclaimedCollections', 16);
 /** What a collection counts in a budget: no more than the puts that it takes to make and delete one. */
 const COLLECTION_KEYS = 3;
+
+const EMPTY = Buffer.alloc(0);
+
+/** By `Transaction.lineage`: the sweeps whose queues are empty. They need not scan, which would sort the tablet's recent writes. */
+const idleSweeps = new WeakMap<object, Set<ReclaimSweep>>();
+
+export function queueForReclaim(transaction: Transaction, slot: number, id: string): void {
+  transaction.put(reclaimKey(slot, id), EMPTY);
+  if (transaction.lineage !== undefined) idleSweeps.delete(transaction.lineage);
+}
 
 export class ReclaimSweep implements Sweep {
   readonly freesSpace = true;
@@ -36,6 +47,9 @@ export class ReclaimSweep implements Sweep {
   }
 
   run(transaction: Transaction, budget: Budget): void {
+    const { lineage = {} } = transaction;
+    const idle = idleSweeps.get(lineage) ?? new Set();
+    if (idle.has(this)) return;
     const start = reclaimRangeStart(this.#tablet.slotFirst);
     const end = reclaimRangeEnd(this.#tablet.slotLast);
     do {
@@ -51,6 +65,8 @@ export class ReclaimSweep implements Sweep {
       if (entries.length === BATCH_COLLECTIONS.value) this.#from = `${entries.at(-1)}\0`;
       else this.#from = from === start ? undefined : start;
     } while (this.#from !== undefined && !budget.isSpent);
+    // If the removals are taken back, the lineage ends.
+    if (this.#from === undefined) idleSweeps.set(lineage, idle.add(this));
   }
 
   settle(done: boolean): boolean {

@@ -17,8 +17,9 @@ import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { memberPart } from '../collections/element-keys.ts';
 import type { ElementSpace } from '../collections/element-space.ts';
+import { Gathering } from '../collections/gathering.ts';
 import { afterPrefix, u64 } from '../keys/key-layout.ts';
-import { ID_MAX, idKey, readId, type StreamId, writeId } from './id.ts';
+import { ID_MAX, idKey, idOfKey, readId, type StreamId, writeId } from './id.ts';
 import { type IdRange, readRange } from './id-range.ts';
 import { type RedisStream, UNKNOWN } from './stream.ts';
 
@@ -38,6 +39,12 @@ export interface PendingEntry {
   readonly deliveries: bigint;
 }
 
+interface IdleEntries {
+  readonly due: PendingEntry[];
+  /** Until the first of those that were passed over is due. */
+  next_ms: number;
+}
+
 const GROUP_BYTES = 42;
 const CONSUMER_BYTES = 24;
 const PENDING_BYTES = 14;
@@ -49,6 +56,9 @@ export const DELIVERIES_MAX = 2n ** 63n - 1n;
 
 export const oneMore = (deliveries: bigint): bigint => (deliveries < DELIVERIES_MAX ? deliveries + 1n : deliveries);
 export const isReleased = ({ consumer, delivered_ms }: PendingEntry): boolean => consumer === '' && delivered_ms === 0;
+/** What was released is due for any claim. */
+export const idleSince = (delivered_ms: number, hasConsumer: boolean, now_ms: number): number =>
+  !hasConsumer && delivered_ms === 0 ? Number.POSITIVE_INFINITY : Math.max(0, now_ms - delivered_ms);
 const holdsReleased = ({ name, seen_ms }: Consumer): boolean => name === '' && seen_ms === 0;
 
 export class ConsumerGroup {
@@ -203,6 +213,24 @@ export class ConsumerGroup {
       return readRange(this.#space, `${this.#prefix}p`, range).map(({ id, value }) => decodePending(id, value));
     }
     return readRange(this.#space, this.#ownedPrefix(owner), range).map(({ id }) => this.pending(id) as PendingEntry);
+  }
+
+  /** The first of the group's that have been idle for so long. The others are not decoded: a large group has few that are due. */
+  idleIn({ start, end, count }: IdRange, now_ms: number, idle_ms_min: number): IdleEntries {
+    const found: IdleEntries = { due: [], next_ms: Number.POSITIVE_INFINITY };
+    if (this.pendingCount === 0 || start > end || count <= 0) return found;
+    const gathering = new Gathering();
+    const prefix = `${this.#prefix}p`;
+    this.#space.scan(prefix + idKey(start), `${prefix + idKey(end)}\0`, false, (key, record) => {
+      const left_ms = idle_ms_min - idleSince(record.readIntBE(0, 6), record.length > PENDING_BYTES, now_ms);
+      if (left_ms > 0) {
+        found.next_ms = Math.min(found.next_ms, left_ms);
+        return true;
+      }
+      gathering.hold(1);
+      return found.due.push(decodePending(idOfKey(key), record)) < count;
+    });
+    return found;
   }
 
   /** Makes an entry pending for `owner`, whoever had it before. */
