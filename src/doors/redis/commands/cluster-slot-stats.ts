@@ -1,12 +1,12 @@
 /** CLUSTER SLOT-STATS, for the slots that this node leads. */
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { runOnRanges } from '../execution/fan-out.ts';
+import { INTEGER_ROWS } from '../execution/step-forms.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { writeTree } from '../protocol/reply-tree.ts';
 import { ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
-import { integerRows } from '../protocol/resp-reader.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import { IDLE_SLOT } from '../stats/timings.ts';
 
@@ -24,12 +24,12 @@ export function slotStats({ door, resp3 }: ClientConnection, request: Request, p
   const ranges = tablets
     .filter(({ leader }) => leader === self)
     .map((each) => ({ first: each.slotFirst, last: each.slotLast }));
-  const finish = (replies: readonly Buffer[], error: string | undefined): void => {
+  const finish = (ofTablets: readonly number[][][], error: string | undefined): void => {
     if (error !== undefined) {
       pending.finishError(error);
       return;
     }
-    const counts = new Map(replies.flatMap(integerRows) as [number, number][]);
+    const counts = new Map(ofTablets.flat() as [number, number][]);
     const rowOf = (slot: number): Row => {
       const load = hasSlotStatistics ? (door.executor.timings.slots.get(slot) ?? IDLE_SLOT) : {};
       return [slot, { 'key-count': counts.get(slot) ?? 0, ...load }];
@@ -39,7 +39,7 @@ export function slotStats({ door, resp3 }: ClientConnection, request: Request, p
     );
     pending.finishMerged(merging, resp3, () => writeTree(merging, select(rows)));
   };
-  runOnRanges(door, ranges, finish, '@COUNTS');
+  runOnRanges(door, ranges, { name: '@COUNTS', form: INTEGER_ROWS, args: [] }, finish);
 }
 
 function byRange(request: Request): Selection {

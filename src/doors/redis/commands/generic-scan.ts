@@ -3,17 +3,27 @@
 import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { CommandContext } from '../execution/context.ts';
-import { rangesInScope, runOnRanges, runStep } from '../execution/fan-out.ts';
+import { rangesInScope, runOnRanges, runOnSlot, runStep } from '../execution/fan-out.ts';
 import { firstKey } from '../execution/first-key.ts';
 import { formatCursor, parseCursor, type ScanPlace } from '../execution/scan.ts';
+import {
+  COUNT,
+  DONE,
+  DRAWN_KEY,
+  type DrawnKey,
+  INTEGER_ROWS,
+  KEY_LIST,
+  SCANNED_SLOTS,
+  type Scanned,
+} from '../execution/step-forms.ts';
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { literalOf } from '../keys/glob.ts';
 import { TYPE_NAMES } from '../keys/value.ts';
 import { afterEffect, ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
+import { writeTree } from '../protocol/reply-tree.ts';
 import { Constant, ReplyForm, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
-import { arrayElements, bulkPayload, errorText, integerRows, integerValue } from '../protocol/resp-reader.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import type { KeyCounts } from '../server/info.ts';
@@ -59,7 +69,7 @@ class Scan {
   readonly #ranges: readonly SlotRange[];
   readonly #options: ScanOptions;
   readonly #reply: PendingReply;
-  readonly #keys: Buffer[] = [];
+  readonly #keys: string[] = [];
   #place: ScanPlace;
   #tablets = 0;
 
@@ -88,31 +98,19 @@ class Scan {
     const { door } = this.#connection;
     // Its tablet may have been split since the scan began.
     const last = Math.min(range.last, door.topology.tabletOf(place.slot)?.slotLast ?? range.last);
-    runStep(
-      door,
-      place.slot,
-      (reply) => (errorText(reply) === ErrorText.regroup ? this.step() : this.#take(reply, last)),
-      '@SCAN',
-      String(last),
-      formatCursor(place),
-      String(count - this.#keys.length),
-      pattern,
-      type,
-    );
+    const args = [String(last), formatCursor(place), String(count - this.#keys.length), pattern, type];
+    runOnSlot(door, place.slot, { name: '@SCAN', form: SCANNED_SLOTS, args }, ([scanned], error) => {
+      if (error === ErrorText.regroup) this.step();
+      else if (error !== undefined) this.#reply.finishError(error);
+      else this.#take(scanned as Scanned<ScanPlace>, last);
+    });
   }
 
-  #take(reply: Buffer, last: number): void {
-    const elements = arrayElements(reply);
-    if (elements === undefined) {
-      this.#reply.finishWith(reply);
-      return;
-    }
-    const slot = integerValue(elements[0] as Buffer) as number;
-    const position = integerValue(elements[1] as Buffer) as number;
-    for (const element of elements.slice(2)) this.#keys.push(element);
-    this.#place = { slot, position };
-    if (slot > last) this.step();
-    else this.#finish(this.#place);
+  #take({ keys, next }: Scanned<ScanPlace>, last: number): void {
+    for (const key of keys) this.#keys.push(key);
+    this.#place = next;
+    if (next.slot > last) this.step();
+    else this.#finish(next);
   }
 
   #finish(next: ScanPlace): void {
@@ -120,7 +118,7 @@ class Scan {
       merging.array(2);
       merging.text(this.#ranges.some((range) => range.last >= next.slot) ? formatCursor(next) : '0');
       merging.array(this.#keys.length);
-      for (const key of this.#keys) merging.append(key);
+      for (const key of this.#keys) merging.text(key);
     });
   }
 }
@@ -186,24 +184,11 @@ export const keys = {
     const ranges = rangesInScope(connection)
       .filter((range) => slot === undefined || (range.first <= slot && slot <= range.last))
       .map((range) => (slot === undefined ? range : { first: slot, last: slot }));
-    runOnRanges(
-      connection.door,
-      ranges,
-      (replies, error) => {
-        if (error !== undefined) {
-          reply.finishError(error);
-          return;
-        }
-        const found = replies.flatMap((part) => arrayElements(part) ?? []);
-        reply.finishMerged(merging, connection.resp3, () => {
-          merging.array(found.length);
-          for (const key of found) merging.append(key);
-        });
-      },
-      '@KEYS',
-      pattern,
-      String(KEYS_MAX),
-    );
+    const call = { name: '@KEYS', form: KEY_LIST, args: [pattern, String(KEYS_MAX)] };
+    runOnRanges(connection.door, ranges, call, (lists, error) => {
+      if (error !== undefined) reply.finishError(error);
+      else reply.finishMerged(merging, connection.resp3, () => writeTree(merging, lists.flat()));
+    });
   },
 } as const satisfies CommandSpec;
 
@@ -226,15 +211,20 @@ export const dbsize = {
   tips: ['request_policy:all_shards', 'response_policy:agg_sum'],
   runInDatabase: ({ keyspace, reply, slot }: CommandContext): void => reply.integer(keyspace.count(slot)),
   start(connection: ClientConnection, _request: Request, reply: PendingReply): void {
-    countKeys(connection, connection.physicalDatabase, (count, error) => {
-      if (error !== undefined) {
-        reply.finishError(error);
-        return;
-      }
-      reply.replyForm = ReplyForm.integer;
-      reply.replyStart = count;
-      reply.finish();
-    });
+    runOnRanges(
+      connection.door,
+      rangesInScope(connection),
+      { name: '@COUNT', form: COUNT, args: [] },
+      (counts, error) => {
+        if (error !== undefined) {
+          reply.finishError(error);
+          return;
+        }
+        reply.replyForm = ReplyForm.integer;
+        reply.replyStart = counts.reduce((sum, count) => sum + count, 0);
+        reply.finish();
+      },
+    );
   },
 } as const satisfies CommandSpec;
 
@@ -242,33 +232,15 @@ export const dbsize = {
 export function countDatabases(connection: ClientConnection, done: (counts: KeyCounts) => void): void {
   const { door, kind } = connection;
   const counts: [number, number][] = [];
-  const take = (replies: readonly Buffer[], error: string | undefined): void => {
-    for (const [physical = 0, keys = 0, expiring = 0] of error === undefined ? replies.flatMap(integerRows) : []) {
+  const take = (tablets: readonly number[][][]): void => {
+    for (const [physical = 0, keys = 0, expiring = 0] of tablets.flat()) {
       const database = door.executor.databases.numberOf(physical);
       const sum = counts[database] ?? [0, 0];
       counts[database] = [sum[0] + keys, sum[1] + expiring];
     }
     done(kind === 'single' ? counts : counts.slice(0, 1));
   };
-  runOnRanges(door, rangesInScope(connection, 0), take, '@DATABASES');
-}
-
-/** Keys in the scope of a connection. */
-function countKeys(
-  connection: ClientConnection,
-  database: number,
-  done: (count: number, error: string | undefined) => void,
-): void {
-  runOnRanges(
-    connection.door,
-    rangesInScope(connection, database),
-    (replies, error) =>
-      done(
-        replies.reduce((sum, part) => sum + (integerValue(part) ?? 0), 0),
-        error,
-      ),
-    '@COUNT',
-  );
+  runOnRanges(door, rangesInScope(connection, 0), { name: '@DATABASES', form: INTEGER_ROWS, args: [] }, take);
 }
 
 export const randomkey = {
@@ -287,40 +259,27 @@ export const randomkey = {
     else context.reply.text(key);
   },
   start(connection: ClientConnection, _request: Request, reply: PendingReply): void {
-    const { prng } = connection.door;
-    const draw = String(prng.uint32());
+    const { door, resp3 } = connection;
     const ranges = rangesInScope(connection);
-    const finish = (key: Buffer | undefined): void =>
-      reply.finishWith(key ?? (connection.resp3 ? Constant.null3 : Constant.nullBulk2));
+    const finish = (key: string | undefined): void => reply.finishMerged(merging, resp3, () => writeTree(merging, key));
     runOnRanges(
-      connection.door,
+      door,
       ranges,
-      (replies, error) => {
-        if (error !== undefined) {
-          reply.finishError(error);
-          return;
-        }
-        const drawn = drawKey(replies, (total) => prng.below(total));
-        const hasKeys = (part: Buffer): boolean => integerValue(arrayElements(part)?.[0] ?? part) !== 0;
-        if (drawn === undefined && replies.some(hasKeys)) void firstKey(connection.door, ranges).then(finish);
-        else finish(drawn);
+      { name: '@RANDOM', form: DRAWN_KEY, args: [String(door.prng.uint32())] },
+      (all, error) => {
+        const drawn = drawKey(all, (total) => door.prng.below(total));
+        if (error !== undefined) reply.finishError(error);
+        else if (drawn !== undefined || all.every(({ count }) => count === 0)) finish(drawn);
+        else firstKey(door, ranges).then(finish, (failure: unknown) => reply.finishError(changeErrorText(failure)));
       },
-      '@RANDOM',
-      draw,
     );
   },
 } as const satisfies CommandSpec;
 
 /** One of the tablets' keys, each weighted with the number of keys it stands for. */
-function drawKey(replies: readonly Buffer[], below: (total: number) => number): Buffer | undefined {
-  const candidates: { count: number; key: Buffer }[] = [];
-  let total = 0;
-  for (const reply of replies) {
-    const [count, key] = arrayElements(reply) ?? [];
-    if (count === undefined || key === undefined || bulkPayload(key) === undefined) continue;
-    candidates.push({ count: integerValue(count) as number, key });
-    total += integerValue(count) as number;
-  }
+function drawKey(all: readonly DrawnKey[], below: (total: number) => number): string | undefined {
+  const candidates = all.filter(({ key }) => key !== undefined);
+  const total = candidates.reduce((sum, { count }) => sum + count, 0);
   if (total === 0) return undefined;
   let drawn = below(total);
   for (const candidate of candidates) {
@@ -344,10 +303,8 @@ function startFlush(connection: ClientConnection, request: Request, reply: Pendi
     runOnRanges(
       door,
       rangesInScope(connection, isAll ? 0 : physicalDatabase),
-      (_replies, error) =>
-        error === undefined ? reply.finishWith(Constant.ok) : reply.finishError(afterEffect(error)),
-      '@FLUSH',
-      ...(isAll ? ['ALL'] : []),
+      { name: '@FLUSH', form: DONE, args: isAll ? ['ALL'] : [] },
+      (_, error) => (error === undefined ? reply.finishWith(Constant.ok) : reply.finishError(afterEffect(error))),
     );
   // As in Redis, search indexes go with their keys.
   const { indexes } = door.executor;

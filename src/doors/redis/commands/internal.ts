@@ -7,6 +7,7 @@ import { GatheredTexts } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { queuedRequests } from '../execution/named-keys.ts';
 import { EXPIRED_PASSED_MAX, parseCursor, scanDatabase, scanRange } from '../execution/scan.ts';
+import { COUNT, DRAWN_KEY, INTEGER_ROWS, KEY_LIST, SCANNED_DATABASE, SCANNED_SLOTS } from '../execution/step-forms.ts';
 import { countExpiring, countKeys, slotsWithKeys, totalIn, visitCounts } from '../execution/visit-counts.ts';
 import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../keys/databases.ts';
 import { globMatches } from '../keys/glob.ts';
@@ -15,7 +16,6 @@ import { countsDeleted, type Total } from '../keys/key-totals.ts';
 import { POSITION_BITS } from '../keys/scan-hash.ts';
 import { STAMP_ABSENT, stampOf } from '../keys/value.ts';
 import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
-import { writeTree } from '../protocol/reply-tree.ts';
 import type { Request } from '../protocol/request.ts';
 import { clearParts } from '../search/tablet-parts.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
@@ -131,7 +131,7 @@ export const countStep = {
   arity: 3,
   flags: ['readonly'],
   run(context: CommandContext): void {
-    context.reply.integer(countKeys(context, slotArguments(context)));
+    context.give(COUNT, countKeys(context, slotArguments(context)));
   },
 } as const satisfies CommandSpec;
 
@@ -143,7 +143,7 @@ export const countsStep = {
     const { first, last } = slotArguments(context);
     const rows: number[][] = [];
     visitCounts(context, first, last, (slot, count) => rows.push([slot, count]) > 0);
-    writeTree(context.reply, rows);
+    context.give(INTEGER_ROWS, rows);
   },
 } as const satisfies CommandSpec;
 
@@ -158,7 +158,7 @@ export const databasesStep = {
       const keys = countKeys(context, range);
       return [databaseOf(range.first), keys, countExpiring(context, range, keys)];
     });
-    writeTree(context.reply, rows);
+    context.give(INTEGER_ROWS, rows);
   },
 } as const satisfies CommandSpec;
 
@@ -215,14 +215,10 @@ export function listKeys(context: CommandContext, slots: Iterable<number>, patte
     });
     if (found.length >= limit) break;
   }
-  context.reply.array(found.length);
-  for (const key of found) context.reply.text(key);
+  context.give(KEY_LIST, found);
 }
 
-/**
- * @RANDOM first last draw: number of keys, and the key at that part (0 to 2^32) of the range; null when there is none, or when
- * too many have expired there.
- */
+/** @RANDOM first last draw: the key at that part (0 to 2^32) of the range. */
 export const randomStep = {
   ...visit,
   name: '@RANDOM',
@@ -232,15 +228,12 @@ export const randomStep = {
   run(context: CommandContext): void {
     const total = totalIn(context, slotArguments(context));
     const draw = Number(context.request.string(3));
-    context.reply.array(2);
-    context.reply.integer(total.keys);
     let left = EXPIRED_PASSED_MAX.value;
     const goesOn = (): boolean => --left > 0;
     const key = isDatabaseSlot(total.first)
       ? keyNear(context, draw, goesOn)
       : keyAt(context, total, Math.floor((draw / 0x1_0000_0000) * total.keys), goesOn);
-    if (key === undefined) context.reply.null();
-    else context.reply.text(key);
+    context.give(DRAWN_KEY, { count: total.keys, key });
   },
 } as const satisfies CommandSpec;
 
@@ -288,19 +281,16 @@ export const scanStep = {
   arity: 6,
   flags: ['readonly'],
   run(context: CommandContext): void {
-    const { request, reply } = context;
+    const { request } = context;
     const place = parseCursor(request.string(2));
     if (place === undefined) throw replyError(ErrorText.invalidCursor);
     const pattern = request.string(4);
     const type = request.string(5);
-    const { keys, next } = scanRange(context, place, Number(request.string(1)), Number(request.string(3)), {
+    const scanned = scanRange(context, place, Number(request.string(1)), Number(request.string(3)), {
       pattern: pattern === '' ? undefined : pattern,
       type: type === '' ? undefined : type,
     });
-    reply.array(keys.length + 2);
-    reply.integer(next.slot);
-    reply.integer(next.position);
-    for (const key of keys) reply.text(key);
+    context.give(SCANNED_SLOTS, scanned);
   },
 } as const satisfies CommandSpec;
 
@@ -322,8 +312,7 @@ export function scanOwnDatabase(
   options: { count: number; pattern: string; type: string },
 ): void {
   const filter = { pattern: options.pattern || undefined, type: options.type || undefined };
-  const { keys, next } = scanDatabase(context, cursor, options.count, filter);
-  writeTree(context.reply, [String(next), keys]);
+  context.give(SCANNED_DATABASE, scanDatabase(context, cursor, options.count, filter));
 }
 
 /** @SLOTKEYS first last limit: keys of a slot. */

@@ -28,7 +28,9 @@ function parse(request: Request): AggregateRequest {
 
 async function replyTo(connection: ClientConnection, plan: Plan, cursor?: CursorOptions): Promise<Buffer> {
   const { door, resp3 } = connection;
-  const run = new AggregateRun(door, plan, (search) => allMatches({ door }, search));
+  const run = new AggregateRun(door, plan, (search) =>
+    allMatches({ door }, search, search === plan.search ? plan.reduction?.words : undefined),
+  );
   if (cursor !== undefined) return door.cursors.open(run, cursor, connection, isConnected(connection));
   return (await run.page({ resp3 }, isConnected(connection))).reply;
 }

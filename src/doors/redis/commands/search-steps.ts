@@ -1,15 +1,16 @@
 /** What the leader of a tablet does for the search commands. Arguments begin with the first and the last slot. */
 import type { CommandContext } from '../execution/context.ts';
+import { INTEGER_ROWS } from '../execution/step-forms.ts';
 import type { SlotRange } from '../keys/databases.ts';
 import { replyError } from '../protocol/errors.ts';
-import { writeTree } from '../protocol/reply-tree.ts';
+import { reduceHits } from '../search/aggregate/reduction.ts';
 import { Allowance } from '../search/allowance.ts';
 import { buildParts } from '../search/building.ts';
 import { Candidates } from '../search/candidates.ts';
 import type { SearchIndexes } from '../search/cluster/search-indexes.ts';
 import type { PiecePlace } from '../search/document-reader.ts';
 import { type Piece, type Progress, searchPiece } from '../search/piece.ts';
-import { decodeOrder, decodeTallyOrder, writePiece, writeTally } from '../search/piece-codec.ts';
+import { decodeOrder, decodeTallyOrder, PIECE, TALLY } from '../search/piece-codec.ts';
 import { type Hit, Ranking } from '../search/ranking.ts';
 import type { Results } from '../search/replies.ts';
 import type { IndexDefinition } from '../search/schema.ts';
@@ -83,7 +84,7 @@ export const tallyStep = {
   run(context: CommandContext): void {
     const [request, before] = decodeTallyOrder(context.request.string(3));
     const place = placeOf(context, request.schema.definition.id, rangeIn(context));
-    writeTally(context.reply, tallyPiece(place, request, before ?? undefined));
+    context.give(TALLY, tallyPiece(place, request, before ?? undefined));
   },
 } as const satisfies CommandSpec;
 
@@ -96,7 +97,9 @@ export const searchStep = {
   run(context: CommandContext): void {
     const order = decodeOrder(context.request.string(3));
     const place = placeOf(context, order.request.schema.definition.id, rangeIn(context));
-    writePiece(context.reply, searchPiece(place, order));
+    const piece = searchPiece(place, order);
+    const { request, aggregation } = order;
+    context.give(PIECE, aggregation ? { ...piece, hits: reduceHits(request.schema, aggregation, piece.hits) } : piece);
   },
 } as const satisfies CommandSpec;
 
@@ -123,7 +126,7 @@ export const purgeStep = {
       if (stored !== undefined) context.keyspace.remove(stored.slot, key);
     }
     context.effects.nameEvent('del');
-    writePiece(context.reply, { matches: 0, cursor, hits: [] });
+    context.give(PIECE, { matches: 0, cursor, hits: [] });
   },
 } as const satisfies CommandSpec;
 
@@ -163,6 +166,6 @@ export const countsStep = {
   summary: 'Counts the documents of an index.',
   flags: ['readonly'],
   run(context: CommandContext): void {
-    writeTree(context.reply, countsIn(context, context.request.string(3), rangeIn(context)));
+    context.give(INTEGER_ROWS, countsIn(context, context.request.string(3), rangeIn(context)));
   },
 } as const satisfies CommandSpec;

@@ -2,12 +2,12 @@
 
 import type { CommandContext } from '../execution/context.ts';
 import { rangesByTablet, runOnRanges } from '../execution/fan-out.ts';
+import { DONE, INTEGER_ROWS, type StepForm } from '../execution/step-forms.ts';
 import { databaseOf } from '../keys/databases.ts';
 import { afterEffect, ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
-import { integerRows } from '../protocol/resp-reader.ts';
 import { unsupported } from '../search/arguments.ts';
 import { purge, rangeOfDatabase, search } from '../search/cluster/search-run.ts';
 import { type IndexState, writeInfo, writeNames, writeResults } from '../search/replies.ts';
@@ -37,14 +37,18 @@ export function openInDatabase(context: CommandContext): Schema {
 }
 
 /** Runs a step that takes the index's id on all its tablets. Rejects with `ReplyError`. */
-function onTablets({ door }: ClientConnection, { definition }: Schema, step: string): Promise<readonly Buffer[]> {
+function onTablets<Result>(
+  { door }: ClientConnection,
+  { definition }: Schema,
+  name: string,
+  form: StepForm<Result>,
+): Promise<readonly Result[]> {
   return new Promise((resolve, reject) =>
     runOnRanges(
       door,
       rangesByTablet(door, rangeOfDatabase(definition.database)),
-      (replies, error) => (error === undefined ? resolve(replies) : reject(replyError(error))),
-      step,
-      definition.id,
+      { name, form, args: [definition.id] },
+      (results, error) => (error === undefined ? resolve(results) : reject(replyError(error))),
     ),
   );
 }
@@ -75,7 +79,7 @@ export const create = {
     const schema = new Schema({ id: door.randomHex(ID_DIGITS), database, args: wordsFrom(request, 1) });
     indexes.requireRights(schema, user, 'read');
     // What that step does not get done, the background does.
-    const begin = () => onTablets(connection, schema, '@FT.BUILD').catch(() => undefined);
+    const begin = () => onTablets(connection, schema, '@FT.BUILD', DONE).catch(() => undefined);
     const created = indexes.create(schema.definition).then(begin, (error: Error) => {
       throw error.message === INDEX_EXISTS ? replyError(INDEX_EXISTS) : error;
     });
@@ -133,8 +137,8 @@ export const info = {
   },
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     const schema = open(connection, request);
-    const counted = onTablets(connection, schema, '@FT.COUNTS').then(async (replies) => {
-      const state = stateOf(replies.flatMap(integerRows));
+    const counted = onTablets(connection, schema, '@FT.COUNTS', INTEGER_ROWS).then(async (ofTablets) => {
+      const state = stateOf(ofTablets.flat());
       if (state.built === 1) return state;
       return { ...state, documents: (await search(connection, countingAll(schema))).matches };
     });

@@ -14,6 +14,7 @@ import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { parseSmallInteger, Request } from '../protocol/request.ts';
 import { slotOf } from '../protocol/slot.ts';
 import type { SearchIndexes } from '../search/cluster/search-indexes.ts';
+import type { StepForm } from './step-forms.ts';
 
 /** Limits that commands obey; changed by CONFIG SET. */
 export interface CommandLimits extends CollectionLimits {
@@ -61,6 +62,9 @@ export interface FoundKeys {
   readonly values: readonly (Buffer | undefined)[];
 }
 
+/** Stands in the place of the reply of a step that has left its result as it is. It is told from others by its identity. */
+export const RESULT_KEPT = Buffer.from('+KEPT\r\n');
+
 /** Commands that look at a key without counting as a use of it. */
 const INSPECTS = /^(object|memory|debug|type|exists|p?ttl|p?expiretime|@watch|@exec)\b/;
 
@@ -99,6 +103,8 @@ export class CommandContext {
   /** CLIENT NO-TOUCH. */
   noTouch = false;
   found: FoundKeys | undefined;
+  /** Set for a step that this node has asked for. */
+  resultHolder: { result: unknown } | undefined;
   /** The key that was asked for last: a run of reads asks before the command does. */
   #key = '';
   #keyOf: Request | undefined;
@@ -144,6 +150,15 @@ export class CommandContext {
 
   hasVersion(version: ClusterVersion): boolean {
     return this.effects.audience.hasVersion(version);
+  }
+
+  /** The reply of one of the door's own steps. */
+  give<Result>(form: StepForm<Result>, result: Result): void {
+    if (this.resultHolder === undefined) form.write(this.reply, result);
+    else {
+      this.resultHolder.result = result;
+      this.reply.constant(RESULT_KEPT);
+    }
   }
 
   /** Runs a command that a step of the door's own carries. */

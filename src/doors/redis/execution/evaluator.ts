@@ -43,6 +43,8 @@ export interface Evaluation extends ReplyHolder {
   readonly keyValue?: Buffer | null | undefined;
   /** The same for a read of several keys. */
   readonly found?: FoundKeys | undefined;
+  /** Of a step whose asker takes its result without RESP. */
+  readonly resultHolder?: CommandContext['resultHolder'];
   /** Nothing worth timing has happened since the last evaluation ended, so one reading of the clock serves both. */
   readonly follows?: boolean;
   /** Set above -1 when nothing was done, since the command belongs to that slot. */
@@ -164,6 +166,7 @@ export class Evaluator {
     context.keyspace.bind(transaction);
     reply.begin(operation.resp3);
     context.found = operation.found;
+    context.resultHolder = operation.resultHolder;
     context.user = null;
     context.wait = undefined;
     context.hasWaited = false;
@@ -186,6 +189,7 @@ export class Evaluator {
       reply.error(text);
     }
     reply.takeInto(operation, lentBytes_max);
+    context.resultHolder = undefined;
     operation.wantedSlot = context.wantedSlot;
     this.#ended_ms = this.clock.monotonic_ms();
     this.took_ms = this.#ended_ms - start_ms;

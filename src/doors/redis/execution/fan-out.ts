@@ -1,17 +1,21 @@
 /**
  * Commands of the single-endpoint port that touch several tablets: DEL, UNLINK, EXISTS, TOUCH and MGET split by tablet,
  * and steps that visit every tablet (KEYS, DBSIZE, FLUSHALL ...). Each part is atomic; the whole is only if it is a split read.
+ * A step's result comes typed (step-forms.ts), wherever its leader is.
  */
 
 import { isDatabaseSlot, type SlotRange, slotOfDatabase } from '../keys/databases.ts';
+import { replyError } from '../protocol/errors.ts';
 import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
-import { type ReplyHolder, replyBytes } from '../protocol/reply-writer.ts';
+import { ReplyForm, replyBytes } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
 import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import type { Command } from '../table/command-table.ts';
+import { RESULT_KEPT } from './context.ts';
 import { CommandOperation, type PartOwner, WhenElsewhere } from './operation.ts';
 import { errorOfParts, SplitCommand } from './split-command.ts';
 import { SplitRead } from './split-read.ts';
+import type { StepForm } from './step-forms.ts';
 
 /** Splits a command whose keys are all its arguments over tablets, and merges the replies. `isInLane`: the parts are steps. */
 export function startSplit(
@@ -42,18 +46,21 @@ export function startSplit(
   }
 }
 
-interface Gathering<Part> {
+interface Gathering<Part, Operation> {
   /** For whom the parts are run, if for a client. */
   readonly requester?: ClientConnection;
-  operationOf(part: Part, owner: PartOwner): CommandOperation;
+  operationOf(part: Part, owner: PartOwner): Operation;
   /** The parts that take the place of one whose tablet has been split. */
   regroup(part: Part): readonly Part[];
   /** In the order of the parts. */
-  done(replies: readonly ReplyHolder[], parts: readonly Part[]): void;
+  done(replies: readonly Operation[], parts: readonly Part[]): void;
 }
 
 /** The operations of the parts, of which there is at least one. The caller starts them. */
-function gather<Part>(first: readonly Part[], gathering: Gathering<Part>): CommandOperation[] {
+function gather<Part, Operation extends CommandOperation>(
+  first: readonly Part[],
+  gathering: Gathering<Part, Operation>,
+): Operation[] {
   const { requester } = gathering;
   const parts = [...first];
   let missing = 0;
@@ -61,9 +68,9 @@ function gather<Part>(first: readonly Part[], gathering: Gathering<Part>): Comma
     missing -= 1;
     if (missing === 0) gathering.done(operations, parts);
   };
-  const operationOf = (part: Part): CommandOperation => {
+  const operationOf = (part: Part): Operation => {
     missing += 1;
-    const regroup = (): CommandOperation[] => {
+    const regroup = (): Operation[] => {
       const halves = gathering.regroup(part);
       const added = halves.map(operationOf);
       operations.splice(parts.indexOf(part), 1, ...added);
@@ -133,26 +140,79 @@ export function askLeader(
   return new Promise((resolve) => runStep(door, slot, resolve, name, ...args));
 }
 
-/** Runs a step on every range; `done` gets the replies in order, and the error of the whole. */
-export function runOnRanges(
+/** One of the door's own steps, with the form in which it gives its result. */
+export interface StepCall<Result> {
+  readonly name: string;
+  readonly form: StepForm<Result>;
+  readonly args: readonly (string | Uint8Array)[];
+}
+
+class StepOperation<Result> extends CommandOperation {
+  readonly resultHolder: { result: unknown } = { result: undefined };
+  readonly #form: StepForm<Result>;
+
+  constructor(owner: PartOwner, { executor, table }: DoorServices, slot: number, call: StepCall<Result>) {
+    const request = Request.from([call.name, ...call.args]);
+    super(owner, executor, table.internal(call.name), request, slot, false, false, WhenElsewhere.forward);
+    this.#form = call.form;
+  }
+
+  /** Of one that has no error. An attempt on this node may have been followed by one elsewhere, so the reply decides. */
+  get result(): Result {
+    const isKept = this.replyForm === ReplyForm.bytes && this.replyBuffer === RESULT_KEPT;
+    return isKept ? (this.resultHolder.result as Result) : this.#form.read(replyBytes(this));
+  }
+}
+
+/** With an error there are no results. */
+type Gathered<Result> = (results: readonly Result[], error: string | undefined) => void;
+
+function tellResults<Result>(operations: readonly StepOperation<Result>[], done: Gathered<Result>): void {
+  const error = errorOfParts(operations, operations[0]?.command.isWrite === true);
+  done(error === undefined ? operations.map(({ result }) => result) : [], error);
+}
+
+/** Runs a step on the leader of `slot`. */
+export function runOnSlot<Result>(
+  door: DoorServices,
+  slot: number,
+  call: StepCall<Result>,
+  done: Gathered<Result>,
+): void {
+  const operation: StepOperation<Result> = new StepOperation(
+    { replyReady: () => tellResults([operation], done) },
+    door,
+    slot,
+    call,
+  );
+  operation.submit();
+}
+
+/** `runOnSlot` as a promise. Rejects with `ReplyError`. */
+export function resultOfStep<Result>(door: DoorServices, slot: number, call: StepCall<Result>): Promise<Result> {
+  return new Promise((resolve, reject) =>
+    runOnSlot(door, slot, call, ([result], error) =>
+      error === undefined ? resolve(result as Result) : reject(replyError(error)),
+    ),
+  );
+}
+
+/** Runs a step on every range, whose first and last slot come before its arguments. The results are in the order of the ranges. */
+export function runOnRanges<Result>(
   door: DoorServices,
   ranges: readonly SlotRange[],
-  done: (replies: readonly Buffer[], error: string | undefined) => void,
-  name: string,
-  ...args: readonly (string | Uint8Array)[]
+  call: StepCall<Result>,
+  done: Gathered<Result>,
 ): void {
   if (ranges.length === 0) {
     done([], undefined);
     return;
   }
-  const command = door.table.internal(name);
-  const operations = gather(ranges, {
+  const operations = gather<SlotRange, StepOperation<Result>>(ranges, {
     regroup: (range) => rangesByTablet(door, range),
-    operationOf: ({ first, last }, owner) => {
-      const request = Request.from([name, String(first), String(last), ...args]);
-      return new CommandOperation(owner, door.executor, command, request, first, false, false, WhenElsewhere.forward);
-    },
-    done: (holders) => done(holders.map(replyBytes), errorOfParts(holders, command.isWrite)),
+    operationOf: ({ first, last }, owner) =>
+      new StepOperation(owner, door, first, { ...call, args: [String(first), String(last), ...call.args] }),
+    done: (all) => tellResults(all, done),
   });
   for (const operation of operations) operation.submit();
 }

@@ -1,12 +1,12 @@
 /** Finds a key among very many that have expired, by steps of SCAN between which other clients have their turn. */
 import { isDatabaseSlot, type SlotRange } from '../keys/databases.ts';
-import { arrayElements, bulkPayload, integerValue } from '../protocol/resp-reader.ts';
 import type { DoorServices } from '../server/connection-view.ts';
-import { askLeader } from './fan-out.ts';
+import { resultOfStep, type StepCall } from './fan-out.ts';
 import { EXPIRED_PASSED_MAX, formatCursor } from './scan.ts';
+import { SCANNED_DATABASE, SCANNED_SLOTS } from './step-forms.ts';
 
-/** The reply with the key, or with the error of a step; undefined when there is no key. */
-export async function firstKey(door: DoorServices, ranges: readonly SlotRange[]): Promise<Buffer | undefined> {
+/** Undefined when there is no key. Rejects with `ReplyError`. */
+export async function firstKey(door: DoorServices, ranges: readonly SlotRange[]): Promise<string | undefined> {
   for (const range of ranges) {
     const found = await (isDatabaseSlot(range.first) ? inDatabase(door, range.first) : inSlots(door, range));
     if (found !== undefined) return found;
@@ -14,30 +14,26 @@ export async function firstKey(door: DoorServices, ranges: readonly SlotRange[])
   return undefined;
 }
 
-async function inSlots(door: DoorServices, { first, last }: SlotRange): Promise<Buffer | undefined> {
+async function inSlots(door: DoorServices, { first, last }: SlotRange): Promise<string | undefined> {
   for (let place = { slot: first, position: 0 }; place.slot <= last;) {
     const end = Math.min(last, door.topology.tabletOf(place.slot)?.slotLast ?? last);
-    const reply = await step(door, place.slot, '@SCAN', String(end), formatCursor(place));
-    const [slot, position, key] = arrayElements(reply) ?? [];
-    if (slot === undefined || position === undefined) return reply;
-    if (key !== undefined) return key;
-    place = { slot: integerValue(slot) as number, position: integerValue(position) as number };
+    const args = [String(end), formatCursor(place)];
+    const { keys, next } = await step(door, place.slot, { name: '@SCAN', form: SCANNED_SLOTS, args });
+    if (keys.length > 0) return keys[0];
+    place = next;
   }
   return undefined;
 }
 
-async function inDatabase(door: DoorServices, slot: number): Promise<Buffer | undefined> {
-  for (let cursor = '0'; ;) {
-    const reply = await step(door, slot, '@SCANDB', cursor);
-    const [next, keys] = arrayElements(reply) ?? [];
-    if (next === undefined || keys === undefined) return reply;
-    const key = arrayElements(keys)?.[0];
-    cursor = String(bulkPayload(next));
-    if (key !== undefined || cursor === '0') return key;
+async function inDatabase(door: DoorServices, slot: number): Promise<string | undefined> {
+  for (let cursor = 0; ;) {
+    const { keys, next } = await step(door, slot, { name: '@SCANDB', form: SCANNED_DATABASE, args: [String(cursor)] });
+    if (keys.length > 0 || next === 0) return keys[0];
+    cursor = next;
   }
 }
 
-async function step(door: DoorServices, slot: number, name: string, ...where: string[]): Promise<Buffer> {
+async function step<Result>(door: DoorServices, slot: number, call: StepCall<Result>): Promise<Result> {
   await new Promise<void>((resolve) => door.clock.endOfTurn(resolve));
-  return askLeader(door, slot, name, ...where, String(EXPIRED_PASSED_MAX.value), '', '');
+  return resultOfStep(door, slot, { ...call, args: [...call.args, String(EXPIRED_PASSED_MAX.value), '', ''] });
 }

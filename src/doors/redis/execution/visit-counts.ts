@@ -67,15 +67,37 @@ export function haveAllExpired({ keyspace }: CommandContext, slot: number, count
 
 const EXACT_MAX = 1_000;
 const SAMPLE_KEYS = 50;
+const ESTIMATE_MS = 1_000;
+/** An estimate is made anew when the number of keys has changed by this share. */
+const ESTIMATE_DRIFT = 0.1;
 
-/** How many of a range's `total` keys have a time to live. Many are estimated: clients send INFO as they connect. */
+interface Estimate {
+  readonly at_ms: number;
+  readonly total: number;
+  /** Of the keys that have a time to live. */
+  readonly share: number;
+}
+
+/** By `Transaction.lineage` and first slot. */
+const estimates = new WeakMap<object, Map<number, Estimate>>();
+
+/** How many of a range's `total` keys have a time to live. Many are estimated, once a second: clients send INFO as they connect. */
 export function countExpiring({ keyspace }: CommandContext, range: SlotRange, total: number): number {
   if (total === 0) return 0;
-  const [lo, hi] = [momentRangeStart(KEY_MOMENTS, range.first), momentRangeEnd(KEY_MOMENTS, range.last)];
-  if (keyspace.transaction.keyAt(lo, hi, EXACT_MAX) === undefined) return keyspace.transaction.count(lo, hi);
-  const { keys } = walkKeys(keyspace, range, WALK_START, SAMPLE_KEYS);
-  return Math.max(
-    EXACT_MAX,
-    Math.round((total * keys.filter(({ value }) => expireOf(value) !== 0).length) / keys.length),
-  );
+  const { transaction, now_ms } = keyspace;
+  const { lineage = {} } = transaction;
+  let estimate = estimates.get(lineage)?.get(range.first);
+  if (estimate === undefined || !isRecent(estimate, now_ms, total)) {
+    const [lo, hi] = [momentRangeStart(KEY_MOMENTS, range.first), momentRangeEnd(KEY_MOMENTS, range.last)];
+    if (transaction.keyAt(lo, hi, EXACT_MAX) === undefined) return transaction.count(lo, hi);
+    const { keys } = walkKeys(keyspace, range, WALK_START, SAMPLE_KEYS);
+    estimate = { at_ms: now_ms, total, share: keys.filter(({ value }) => expireOf(value) !== 0).length / keys.length };
+    estimates.set(lineage, (estimates.get(lineage) ?? new Map()).set(range.first, estimate));
+  }
+  return Math.max(EXACT_MAX, Math.round(total * estimate.share));
+}
+
+function isRecent(estimate: Estimate, now_ms: number, total: number): boolean {
+  const hasDrifted = total <= EXACT_MAX || Math.abs(total - estimate.total) > ESTIMATE_DRIFT * total;
+  return !hasDrifted && Math.abs(now_ms - estimate.at_ms) < ESTIMATE_MS;
 }

@@ -24,8 +24,9 @@ export const homeSlot = (slot: number): number => slot % SLOT_COUNT;
 export const slotOfDatabase = (database: number): number => SLOT_COUNT + database * SPACING;
 export const databaseOf = (slot: number): number => (isDatabaseSlot(slot) ? homeSlot(slot) / SPACING : 0);
 
+const DATABASE_SLOTS = Array.from({ length: DATABASE_COUNT - 1 }, (_, index) => slotOfDatabase(index + 1));
+
 /** The slots of the databases that are at home in first..last. */
 export function databaseSlotsIn(first: number, last: number): number[] {
-  const all = Array.from({ length: DATABASE_COUNT - 1 }, (_, index) => slotOfDatabase(index + 1));
-  return all.filter((slot) => first <= homeSlot(slot) && homeSlot(slot) <= last);
+  return DATABASE_SLOTS.filter((slot) => first <= homeSlot(slot) && homeSlot(slot) <= last);
 }

@@ -60,3 +60,15 @@ test('a total with a key in flight waits for its commit', async () => {
   await (await doors.single()).line('SET k1 again');
   expect([await written, await total]).toEqual(['OK', KEYS + 1]);
 });
+
+test('INFO estimates many keys with an expiry once a second, and anew after a flush', async () => {
+  doors.clock.standStill = true;
+  await client.last(Array.from({ length: 1_500 }, (_, index) => `SET k${index} v EX 9000`).join('|'));
+  const keyAt = vi.spyOn(LeaderTransaction.prototype, 'keyAt');
+  for (const _ of [1, 2, 3]) expect(await client.line('INFO keyspace')).toContain('keys=1500,expires=1500');
+  expect(keyAt).toHaveBeenCalledTimes(1);
+  doors.clock.offset_ms += 2_000;
+  await client.line('INFO keyspace');
+  expect(keyAt).toHaveBeenCalledTimes(2);
+  expect(await client.last('FLUSHDB|SET a 1|INFO keyspace')).toContain('keys=1,expires=0');
+});

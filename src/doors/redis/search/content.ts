@@ -9,7 +9,7 @@ import type { Document } from './document.ts';
 import { hashOf, rootOf, type StoredKey } from './extraction.ts';
 import { checkResultBytes, type Hit, memoryOf } from './ranking.ts';
 import type { RecordedColumn, SearchRequest } from './search-request.ts';
-import { toUtf8 } from './words.ts';
+import { detached, toUtf8 } from './words.ts';
 
 /** From this dialect on, a value of a JSON document is the list of all that its path finds. */
 export const LIST_DIALECT = 3;
@@ -63,7 +63,7 @@ function distanceText(bytes: string): string | undefined {
 
 function textOf(value: JsonValue): string | undefined {
   if (value === null) return undefined;
-  if (typeof value === 'string') return toUtf8(value);
+  if (typeof value === 'string') return detached(toUtf8(value));
   if (typeof value === 'boolean') return value ? '1' : '0';
   const text = toUtf8(printJson(value));
   return numberOf(value) === undefined ? text : text.replace(/\.0$/, '');

@@ -10,7 +10,7 @@ import type { WordForm } from './query.ts';
 import { type Hit, type Rank, Ranking } from './ranking.ts';
 import { type Corpus, scoreOf } from './scoring.ts';
 import type { SearchRequest } from './search-request.ts';
-import { fold } from './words.ts';
+import { detached, fold } from './words.ts';
 
 /** Texts that differ only behind this sort as equal. */
 const SORT_KEY_BYTES_MAX = 1_024;
@@ -26,7 +26,8 @@ export interface Wanted {
 }
 
 /** An empty text is a value too. */
-export const sortKeyOfValue = (value: string): string => `v${value.slice(0, SORT_KEY_BYTES_MAX)}`;
+export const sortKeyOfValue = (value: string): string =>
+  `v${value.length > SORT_KEY_BYTES_MAX ? detached(value.slice(0, SORT_KEY_BYTES_MAX)) : value}`;
 
 export const sortKeyOfScore = (score: number): string => scoreBytes(0 - score);
 

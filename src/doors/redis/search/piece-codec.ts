@@ -1,7 +1,9 @@
 /** A piece of a search between nodes: the order for it is JSON, and what it has found is RESP. */
+
+import { type StepForm, textOf } from '../execution/step-forms.ts';
 import { writeTree } from '../protocol/reply-tree.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
-import { arrayElements, bulkPayload } from '../protocol/resp-reader.ts';
+import { arrayElements } from '../protocol/resp-reader.ts';
 import type { Order, Piece, Progress } from './piece.ts';
 import type { Hit, Rank } from './ranking.ts';
 import type { IndexDefinition } from './schema.ts';
@@ -36,41 +38,48 @@ function decode<Rest extends unknown[]>(text: string): [SearchRequest, ...Rest] 
   return [request, ...rest];
 }
 
-export function encodeOrder({ request, progress, bound, corpus }: Order): Buffer {
+export function encodeOrder({ request, progress, bound, corpus, aggregation }: Order): Buffer {
   const rank = bound && { key: bound.key, distance: bound.distance, sortKey: bound.sortKey };
-  return encode(request, progress, rank, corpus, request.sampledField?.ordinal);
+  return encode(request, progress, rank, corpus, request.sampledField?.ordinal, ...(aggregation ? [aggregation] : []));
 }
 
 export function decodeOrder(text: string): Order {
-  const [plain, progress, bound, corpus, sampled] =
-    decode<[Progress, Rank | null, (Corpus | null)?, (number | null)?]>(text);
+  const [plain, progress, bound, corpus, sampled, aggregation] =
+    decode<[Progress, Rank | null, (Corpus | null)?, (number | null)?, string[]?]>(text);
   const { schema, args } = plain;
   const request = typeof sampled === 'number' ? new SearchRequest(schema, args, schema.fields[sampled]) : plain;
-  return { request, progress, bound: bound ?? undefined, corpus: corpus ?? undefined };
+  return { request, progress, bound: bound ?? undefined, corpus: corpus ?? undefined, aggregation };
 }
 
 export const encodeTallyOrder = (request: SearchRequest, before: Tally | undefined): Buffer => encode(request, before);
 
 export const decodeTallyOrder = (text: string): [SearchRequest, Tally | null] => decode<[Tally | null]>(text);
 
-const textOf = (element: Buffer): string | undefined => bulkPayload(element)?.latin1Slice();
+export const TALLY: StepForm<Tally> = {
+  write: (reply, tally) => writeTree(reply, JSON.stringify(tally)),
+  read: (reply) => JSON.parse(textOf(reply) as string) as Tally,
+};
 
-export const writeTally = (reply: ReplyWriter, tally: Tally): void => writeTree(reply, JSON.stringify(tally));
+export const PIECE: StepForm<Piece> = { write: writePiece, read: decodePiece };
 
-export const decodeTally = (reply: Buffer): Tally => JSON.parse(textOf(reply) as string) as Tally;
-
-export function writePiece(reply: ReplyWriter, { hits, ...progress }: Piece): void {
+function writePiece(reply: ReplyWriter, { hits, ...progress }: Piece): void {
   const rows = hits.map(({ key, distance, sortKey, content }) => [key, distance, sortKey, ...content]);
   const scores = hits.some(({ score }) => score !== 0) ? hits.map(({ score }) => score) : undefined;
-  writeTree(reply, [JSON.stringify({ ...progress, scores }), ...rows]);
+  // As texts, since JSON has no infinity.
+  const states =
+    hits[0]?.state && hits.map(({ state = [] }) => state.map((each) => (Object.is(each, -0) ? '-0' : String(each))));
+  writeTree(reply, [JSON.stringify({ ...progress, scores, states }), ...rows]);
 }
 
-export function decodePiece(reply: Buffer): Piece {
+function decodePiece(reply: Buffer): Piece {
   const [head, ...rows] = arrayElements(reply) as [Buffer, ...Buffer[]];
-  const { scores, ...progress } = JSON.parse(textOf(head) as string) as Progress & { scores?: number[] };
+  const { scores, states, ...progress } = JSON.parse(textOf(head) as string) as Progress & {
+    scores?: number[];
+    states?: string[][];
+  };
   const hits = rows.map((row, at): Hit => {
     const [key = '', distance = '', sortKey = '', ...content] = (arrayElements(row) as Buffer[]).map(textOf);
-    return { key, distance, sortKey, score: scores?.[at] ?? 0, content };
+    return { key, distance, sortKey, score: scores?.[at] ?? 0, content, state: states?.[at]?.map(Number) };
   });
   return { ...progress, hits };
 }

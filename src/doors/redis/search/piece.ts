@@ -26,6 +26,8 @@ export interface Progress {
 
 export interface Order extends Wanted {
   readonly progress: Progress;
+  /** From cluster version 7: the words of an aggregation whose GROUPBY the leader may begin (aggregate/reduction.ts). */
+  readonly aggregation?: readonly string[] | undefined;
 }
 
 export interface Piece extends Progress {

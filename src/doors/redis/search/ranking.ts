@@ -27,6 +27,8 @@ export interface Hit extends Rank {
   readonly score: number;
   /** Those of `Query.distances`. Only the leader has them. */
   readonly distances?: readonly string[];
+  /** Of one that stands for a group of matches: the state of their reducers (aggregate/reduction.ts). */
+  readonly state?: readonly number[] | undefined;
   /** Names and values in turn. Undefined is JSON's null. */
   content: readonly (string | undefined)[];
 }

@@ -57,3 +57,6 @@ function trimmed(text: string): string {
   while (end > start && text.charCodeAt(end - 1) <= 0x20) end -= 1;
   return text.slice(start, end);
 }
+
+/** A part of a text keeps the whole text in memory, where no limit would count it. A copy does not. */
+export const detached = (part: string): string => Buffer.from(part, 'latin1').latin1Slice();

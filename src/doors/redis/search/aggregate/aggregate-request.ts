@@ -44,6 +44,7 @@ export interface CursorOptions {
 }
 
 export class AggregateRequest {
+  readonly words: readonly string[];
   /** The query and the options that FT.SEARCH has too. */
   readonly searchArgs: string[];
   readonly clauses: Clause[] = [];
@@ -54,6 +55,7 @@ export class AggregateRequest {
   /** `words` begin with the query. Throws `ReplyError`. */
   constructor(words: readonly string[]) {
     const args = new Arguments(words);
+    this.words = words;
     this.searchArgs = [args.text('the query')];
     while (!args.isDone) {
       this.#option(args);

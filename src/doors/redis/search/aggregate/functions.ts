@@ -2,10 +2,10 @@
 import { isUtf8 } from 'node:buffer';
 import { distance_m } from '../../geo/distance.ts';
 import { replyError } from '../../protocol/errors.ts';
-import { fold, toUtf8 } from '../words.ts';
+import { detached, fold, toUtf8 } from '../words.ts';
 import type { Budget } from './budget.ts';
 import { dayOfYear, formatTime, ISO_FORMAT, parseTime } from './time-format.ts';
-import { detached, isTrue, numberOf, textOf, type Value } from './values.ts';
+import { isTrue, numberOf, textOf, type Value } from './values.ts';
 
 /** The caller has paid for reading the arguments once. A function that does more pays for that itself. */
 type Body = (args: readonly Value[], budget: Budget) => Value;

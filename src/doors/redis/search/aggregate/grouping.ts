@@ -1,4 +1,5 @@
 /** GROUPBY. A row with a list in a grouping property counts in the group of each element. */
+import type { Hit } from '../ranking.ts';
 import { type Budget, ROW_WORK } from './budget.ts';
 import type { Expression } from './expression.ts';
 import type { Accumulator, Reducer } from './reducers.ts';
@@ -16,7 +17,12 @@ interface Group {
 }
 
 /** Both maps are keyed by the names of the properties that the new rows have. */
-export function grouping(keys: ReadonlyMap<string, Expression>, reducers: ReadonlyMap<string, Reducer>): Step {
+export interface Grouping {
+  readonly keys: ReadonlyMap<string, Expression>;
+  readonly reducers: ReadonlyMap<string, Reducer>;
+}
+
+export function grouping({ keys, reducers }: Grouping): Step {
   const names = [...keys.keys(), ...reducers.keys()];
   const [readers, starters] = [[...keys.values()], [...reducers.values()]];
   return function* (rows, run) {
@@ -46,6 +52,29 @@ export function grouping(keys: ReadonlyMap<string, Expression>, reducers: Readon
     }
     budget.release(held);
   };
+}
+
+/** The first match of each group, with the state of its reducers. These can all be merged, and no key is a list. */
+export function reduceMatches(
+  { keys, reducers }: Grouping,
+  hits: readonly Hit[],
+  rowOf: (hit: Hit) => Row,
+  run: Run,
+): Hit[] {
+  const [readers, starters] = [[...keys.values()], [...reducers.values()]];
+  const groups = new Map<string, Group>();
+  const firstHits: Hit[] = [];
+  for (const hit of hits) {
+    const row = rowOf(hit);
+    const values = readers.map((read) => read(row, run.budget));
+    addTo(groupOf(groups, values, starters, run), row, run.budget);
+    if (groups.size > firstHits.length) firstHits.push(hit);
+    run.budget.endRow();
+  }
+  return [...groups.values()].map(({ accumulators }, at) => ({
+    ...(firstHits[at] as Hit),
+    state: accumulators.flatMap((accumulator) => accumulator.state?.() ?? []),
+  }));
 }
 
 /** An empty list counts as null. */
@@ -79,5 +108,10 @@ function groupOf(groups: Map<string, Group>, keys: readonly Value[], reducers: r
 function addTo(group: Group, row: Row, budget: Budget): void {
   budget.spend(ACCUMULATOR_WORK * group.accumulators.length);
   group.rowCount += 1;
-  for (const accumulator of group.accumulators) accumulator.add(row);
+  if (row.state === undefined) {
+    for (const accumulator of group.accumulators) accumulator.add(row);
+    return;
+  }
+  const state = [...row.state];
+  for (const accumulator of group.accumulators) accumulator.merge?.(state);
 }

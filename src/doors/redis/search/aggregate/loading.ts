@@ -96,7 +96,7 @@ export class Loading {
     return this.#search.with([...content, ...listed, ...(this.#hasScores ? ['WITHSCORES'] : [])]);
   }
 
-  rowOf({ key, score, content }: Hit): Row {
+  rowOf({ key, score, content, state }: Hit): Row {
     const returned = new Map<string, string | undefined>();
     for (let at = 0; at < content.length; at += 2) returned.set(content[at] as string, content[at + 1]);
     const values = new Map<string, Value>(this.#isWholeHash ? returned : []);
@@ -107,7 +107,7 @@ export class Loading {
       if (source === KEY) values.set(name, key);
       else if (returned.has(label)) values.set(name, isFolded && text !== undefined ? fold(text) : text);
     }
-    return { id: key, values };
+    return { id: key, values, state };
   }
 }
 

@@ -4,27 +4,31 @@ import { Arguments, quoted } from '../arguments.ts';
 import { LIST_DIALECT } from '../content.ts';
 import type { Schema } from '../schema.ts';
 import { SearchRequest } from '../search-request.ts';
-import { tagsOf, toUtf8 } from '../words.ts';
+import { detached, tagsOf, toUtf8 } from '../words.ts';
 import type { AggregateRequest, Clause, Load } from './aggregate-request.ts';
 import { compileExpression, type Expression, property, type Scope } from './expression.ts';
-import { grouping } from './grouping.ts';
+import { type Grouping, grouping } from './grouping.ts';
 import { loadingLate } from './late-load.ts';
 import { jsonList, Loading } from './loading.ts';
-import { parseReducer } from './reducers.ts';
+import { canMerge, parseReducer } from './reducers.ts';
 import { type Layout, ROWS, VALUES } from './replies.ts';
 import { parseSortKey, type SortKey, sorting } from './sorting.ts';
 import { applying, filtering, limiting, type Step } from './steps.ts';
-import { bytesOf, detached, textOf } from './values.ts';
+import { bytesOf, textOf } from './values.ts';
 
 /** Estimates of the memory for a byte of an expression once it is compiled, and for a condition of the query. */
 const COMPILED_BYTES = 160;
 const CONDITION_BYTES = 400;
+/** A leader plans the aggregation for each piece, and cannot pause within one. */
+const REDUCED_BYTES_MAX = 4_096;
 
 export interface Plan {
   readonly search: SearchRequest;
   readonly loading: Loading;
   readonly steps: readonly Step[];
   readonly layout: Layout;
+  /** The first step, if leaders can begin it (reduction.ts), and the words from which they plan it. */
+  readonly reduction?: (Grouping & { readonly words: readonly string[] }) | undefined;
   /** The memory of the plan itself, which a cursor keeps. */
   readonly bytes: number;
 }
@@ -38,8 +42,11 @@ export function planAggregation(schema: Schema, request: AggregateRequest): Plan
   /** What APPLY and the late LOADs have given. As in Redis, no LOAD replaces it. */
   const given: string[] = [];
   let isSorted = false;
+  let reduction: Plan['reduction'];
   for (const clause of request.clauses) {
     if (clause.kind !== 'LOAD') {
+      if (steps.length === 0 && clause.kind === 'GROUPBY' && isReducible(request, clause))
+        reduction = { ...groupingOf(clause, scope), words: request.words };
       steps.push(stepOf(clause, scope));
       scope = scopeAfter(clause, scope);
       if (clause.kind === 'APPLY') given.push(clause.name);
@@ -58,7 +65,20 @@ export function planAggregation(schema: Schema, request: AggregateRequest): Plan
   }
   const search = loading.search();
   const bytes = COMPILED_BYTES * request.pipelineBytes + CONDITION_BYTES * search.query.size + 4 * bytesOf(search.args);
-  return { search, loading, steps, layout: ROWS, bytes };
+  return { search, loading, steps, layout: ROWS, reduction, bytes };
+}
+
+type GroupBy = Extract<Clause, { kind: 'GROUPBY' }>;
+
+function isReducible({ words }: AggregateRequest, { reductions }: GroupBy): boolean {
+  return bytesOf(words) <= REDUCED_BYTES_MAX && reductions.every(({ reducer }) => canMerge(reducer));
+}
+
+function groupingOf({ names, reductions }: GroupBy, scope: Scope): Grouping {
+  return {
+    keys: new Map(names.map((name) => [name, scope(name)])),
+    reducers: new Map(reductions.map(({ name, reducer, args }) => [name, parseReducer(reducer, args, scope)])),
+  };
 }
 
 /** A step may name what is no field of the index and is only loaded behind it. That then comes with the matches. */
@@ -88,10 +108,7 @@ function stepOf(clause: Exclude<Clause, Load>, scope: Scope): Step {
       return sorting(keys, clause.limit);
     }
     case 'GROUPBY':
-      return grouping(
-        new Map(clause.names.map((name) => [name, scope(name)])),
-        new Map(clause.reductions.map(({ name, reducer, args }) => [name, parseReducer(reducer, args, scope)])),
-      );
+      return grouping(groupingOf(clause, scope));
   }
 }
 
@@ -128,7 +145,7 @@ export function planTagValues(schema: Schema, name: string): Plan {
       .map(detached);
   };
   const steps = [
-    grouping(new Map([[name, tags]]), new Map()),
+    grouping({ keys: new Map([[name, tags]]), reducers: new Map() }),
     filtering((row, budget) => Number(read(row, budget) !== undefined)),
     sorting([{ read, isDescending: false }], { offset: 0, count: Number.POSITIVE_INFINITY }),
   ];

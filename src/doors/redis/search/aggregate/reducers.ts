@@ -11,6 +11,10 @@ import { bytesOf, entryBytes, identityOf, isList, numberOf, type Row, sortOrder,
 export interface Accumulator {
   add(row: Row): void;
   result(): Value;
+  /** This and `merge` are there if `canMerge` says so. */
+  state?(): number[];
+  /** Takes the state of another one from the front of `states`. */
+  merge?(states: number[]): void;
 }
 
 export type Reducer = (run: Run) => Accumulator;
@@ -32,6 +36,13 @@ const PARSERS: Readonly<Record<string, Parser>> = {
   FIRST_VALUE: (read, rest, scope) => first(read, rest.accept('BY') ? parseSortKey(rest, scope) : undefined),
 };
 
+/** Their state is a few numbers. */
+const MERGED = ['COUNT', 'SUM', 'MIN', 'MAX', 'AVG', 'STDDEV'];
+
+export const canMerge = (name: string): boolean => MERGED.includes(name);
+
+const take = (states: number[]): number => states.shift() as number;
+
 /** `name` is in capitals. Throws `ReplyError`. */
 export function parseReducer(name: string, words: readonly string[], scope: Scope): Reducer {
   const args = new Arguments(words);
@@ -47,7 +58,10 @@ const counting: Reducer = () => {
   const add = (): void => {
     count += 1;
   };
-  return { add, result: () => count };
+  const merge = (states: number[]): void => {
+    count += take(states);
+  };
+  return { add, result: () => count, state: () => [count], merge };
 };
 
 function folding(read: Expression, start: number, combine: (folded: number, number: number) => number): Reducer {
@@ -57,7 +71,10 @@ function folding(read: Expression, start: number, combine: (folded: number, numb
       const number = numberOf(read(row, budget));
       if (number !== undefined) folded = combine(folded, number);
     };
-    return { add, result: () => folded };
+    const merge = (states: number[]): void => {
+      folded = combine(folded, take(states));
+    };
+    return { add, result: () => folded, state: () => [folded], merge };
   };
 }
 
@@ -71,11 +88,15 @@ function summing(read: Expression, finish: (sum: number, count: number) => numbe
       count += 1;
       sum += number;
     };
-    return { add, result: () => (count === 0 ? Number.NaN : finish(sum, count)) };
+    const merge = (states: number[]): void => {
+      count += take(states);
+      sum += take(states);
+    };
+    return { add, result: () => (count === 0 ? Number.NaN : finish(sum, count)), state: () => [count, sum], merge };
   };
 }
 
-/** The standard deviation of a sample, by Welford's method. */
+/** The standard deviation of a sample, by Welford's method. Two are merged by Chan's formula. */
 function deviation(read: Expression): Reducer {
   return ({ budget }) => {
     let [count, mean, squares] = [0, 0, 0];
@@ -87,7 +108,16 @@ function deviation(read: Expression): Reducer {
       mean += difference / count;
       squares += difference * (number - mean);
     };
-    return { add, result: () => (count < 2 ? 0 : Math.sqrt(squares / (count - 1))) };
+    const merge = (states: number[]): void => {
+      const [added, difference, addedSquares] = [take(states), take(states) - mean, take(states)];
+      if (added === 0) return;
+      const share = added / (count + added);
+      squares += addedSquares + difference * count * share * difference;
+      mean += difference * share;
+      count += added;
+    };
+    const result = (): number => (count < 2 ? 0 : Math.sqrt(squares / (count - 1)));
+    return { add, result, state: () => [count, mean, squares], merge };
   };
 }
 

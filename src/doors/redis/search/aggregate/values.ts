@@ -9,6 +9,8 @@ export interface Row {
   /** The document's key or the group's identity. It decides ties, so that sorted pages follow each other without gaps. */
   readonly id: string;
   readonly values: Map<string, Value>;
+  /** As `Hit.state`. */
+  readonly state?: readonly number[] | undefined;
 }
 
 const NUMBER_DIGITS = 12;
@@ -81,6 +83,3 @@ export function rowBytes({ id, values }: Row): number {
   for (const [name, value] of values) bytes += entryBytes(name, value);
   return bytes;
 }
-
-/** A part of a text keeps the whole text in memory, where `bytesOf` would not count it. A copy does not. */
-export const detached = (part: string): string => Buffer.from(part, 'latin1').latin1Slice();

@@ -3,14 +3,15 @@
  * other, and all sections side by side. Scores take a round before that, which counts the words of the query.
  */
 import { threshold } from '../../../../base/thresholds.ts';
+import { ClusterVersion } from '../../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../../cluster/view.ts';
-import { askLeader } from '../../execution/fan-out.ts';
+import { resultOfStep } from '../../execution/fan-out.ts';
+import type { StepForm } from '../../execution/step-forms.ts';
 import { type SlotRange, slotOfDatabase } from '../../keys/databases.ts';
-import { ErrorText, replyError } from '../../protocol/errors.ts';
-import { errorText } from '../../protocol/resp-reader.ts';
+import { ErrorText, ReplyError, replyError } from '../../protocol/errors.ts';
 import type { ClientConnection, DoorServices } from '../../server/connection-view.ts';
 import type { Order, Progress } from '../piece.ts';
-import { decodePiece, decodeTally, encodeOrder, encodeTallyOrder } from '../piece-codec.ts';
+import { encodeOrder, encodeTallyOrder, PIECE, TALLY } from '../piece-codec.ts';
 import { type Hit, Ranking, RESULT_BYTES_MAX } from '../ranking.ts';
 import type { Results } from '../replies.ts';
 import type { Corpus } from '../scoring.ts';
@@ -24,6 +25,8 @@ export const ARGUMENT_BYTES_MAX = 4 * 1_048_576;
 const FETCHED_KEYS = threshold('redis.fetchedResults', 1_000);
 /** So many sections are asked at once for matches that are not ranked. */
 const STREAMED_SECTIONS = threshold('redis.streamedSections', 4);
+/** A piece with so many groups, and fewer than two matches for each, ends the grouping by leaders. It would only double the work. */
+const VAIN_GROUPS = threshold('redis.vainGroups', 256);
 /** Of the results that the searches of this process hold together. */
 export const HELD_BYTES_MAX = 2 * RESULT_BYTES_MAX;
 
@@ -50,10 +53,14 @@ export async function search(connection: ClientConnection, request: SearchReques
   return { matches, hits: (await run.rank(page, rounds())).hits };
 }
 
-/** Every match once, whatever LIMIT and TIMEOUT say. Only those of KNN are in order. It may outlive the connection. */
+/**
+ * Every match once, whatever LIMIT and TIMEOUT say. Only those of KNN are in order. It may outlive the connection. With `aggregation`
+ * (as in `Order`), one may stand for several.
+ */
 export async function* allMatches(
   { door }: Pick<ClientConnection, 'door'>,
   given: SearchRequest,
+  aggregation?: readonly string[],
 ): AsyncGenerator<readonly Hit[]> {
   const request = given.unlimited();
   const run = new SearchRun(door, request, '@FT.SEARCH');
@@ -62,6 +69,7 @@ export async function* allMatches(
     yield (await run.rank(request)).hits;
     return;
   }
+  if (door.executor.hasVersion(ClusterVersion.v0_7)) run.aggregation = aggregation;
   for (const open = run.start(); open.length > 0;) {
     const steps = await Promise.all(open.splice(0, STREAMED_SECTIONS.value).map((walk) => run.step(walk, request)));
     open.unshift(...steps.flatMap(({ next }) => next));
@@ -88,6 +96,7 @@ interface Step {
 }
 
 class SearchRun {
+  aggregation: Order['aggregation'];
   readonly #door: DoorServices;
   readonly #request: SearchRequest;
   readonly #step: string;
@@ -157,11 +166,19 @@ class SearchRun {
   }
 
   async step({ section, progress }: Walk, request: SearchRequest, ranking?: Ranking): Promise<Step> {
-    const order = (): Order => ({ request, progress, bound: ranking?.bound, corpus: this.#corpus });
-    const reply = await this.#ask(this.#step, section, () => encodeOrder(order()));
-    if (reply === undefined)
+    const order = (): Order => ({
+      request,
+      progress,
+      bound: ranking?.bound,
+      corpus: this.#corpus,
+      aggregation: this.aggregation,
+    });
+    const piece = await this.#ask(this.#step, PIECE, section, () => encodeOrder(order()));
+    if (piece === undefined)
       return { hits: [], matches: progress.matches, next: this.start(section, { ...progress, matches: 0 }) };
-    const { hits, ...after } = decodePiece(reply);
+    const { hits, ...after } = piece;
+    if (hits.length >= VAIN_GROUPS.value && 2 * hits.length > after.matches - progress.matches)
+      this.aggregation = undefined;
     if (after.cursor === undefined) return { hits, matches: after.matches, next: [] };
     return { hits, matches: 0, next: [{ section, progress: after }] };
   }
@@ -169,9 +186,8 @@ class SearchRun {
   async #tallies(range: SlotRange): Promise<Tally[]> {
     const ofSection = async ({ section }: Walk): Promise<Tally[]> => {
       for (let tally: Tally | undefined; ;) {
-        const reply = await this.#ask('@FT.TALLY', section, () => encodeTallyOrder(this.#request, tally));
-        if (reply === undefined) return this.#tallies(section);
-        tally = decodeTally(reply);
+        tally = await this.#ask('@FT.TALLY', TALLY, section, () => encodeTallyOrder(this.#request, tally));
+        if (tally === undefined) return this.#tallies(section);
         if (tally.next === undefined) return [tally];
       }
     };
@@ -187,17 +203,23 @@ class SearchRun {
   }
 
   /** Undefined when the section has been divided. */
-  async #ask(step: string, { first, last }: SlotRange, order: () => Buffer): Promise<Buffer | undefined> {
+  async #ask<Result>(
+    name: string,
+    form: StepForm<Result>,
+    { first, last }: SlotRange,
+    order: () => Buffer,
+  ): Promise<Result | undefined> {
     const door = this.#door;
     // A leader on this node would answer at once, and other clients are to have their turn.
     await new Promise((run) => door.router.scheduler.plan({ name: 'redis_search', run }));
     const isGone = this.#client !== undefined && door.clients.get(this.#client) === undefined;
     if (this.#hasFailed || isGone) throw replyError('ERR the search was given up');
     if (door.clock.monotonic_ms() > this.#end_ms) throw replyError('ERR Timeout limit was reached');
-    const reply = await askLeader(door, first, step, String(first), String(last), order());
-    const error = errorText(reply);
-    if (error === ErrorText.regroup) return undefined;
-    if (error !== undefined) throw replyError(error);
-    return reply;
+    try {
+      return await resultOfStep(door, first, { name, form, args: [String(first), String(last), order()] });
+    } catch (error) {
+      if (error instanceof ReplyError && error.message === ErrorText.regroup) return undefined;
+      throw error;
+    }
   }
 }
