@@ -5,6 +5,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   all: 'the twelve benchmarks behind docs/performance.md',
   publish: 'writes the results of all into that page and its chart',
   speed: 'rates and CPU of the working tree beside an earlier commit and Redis',
+  sweep: 'the CPU time of everyday operations at all doors, beside Redis, Cassandra and PgBouncer',
   latency: 'the slowest second, percentiles, stalls, start and rest',
   store: 'rates, device bytes and disk space with many keys, beside Redis Cluster and Kvrocks',
   etcd: 'writes beside etcd',

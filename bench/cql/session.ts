@@ -2,8 +2,6 @@
 import type { Endpoint } from '../load/client.ts';
 import { type Answered, BenchClient } from './client.ts';
 
-const REPLICATION = "{'class': 'SimpleStrategy', 'replication_factor': 3}";
-
 export class CqlSession {
   readonly #clients: readonly BenchClient[];
   #turn = 0;
@@ -13,9 +11,10 @@ export class CqlSession {
   }
 
   /** Its statements go to the nodes in turn, in the keyspace `bench`. */
-  static async open(nodes: readonly Endpoint[]): Promise<CqlSession> {
+  static async open(nodes: readonly Endpoint[], copies = 3): Promise<CqlSession> {
     const clients = await Promise.all(nodes.map((node) => BenchClient.connect(node)));
-    await clients[0]?.query(`CREATE KEYSPACE IF NOT EXISTS bench WITH replication = ${REPLICATION}`);
+    const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${copies}}`;
+    await clients[0]?.query(`CREATE KEYSPACE IF NOT EXISTS bench WITH replication = ${replication}`);
     for (const client of clients) await client.query('USE bench');
     return new CqlSession(clients);
   }

@@ -21,6 +21,23 @@ export function threadCpuOf_ms(pid: number, tid: number): number {
   return cpuFields_ms(`/proc/${pid}/task/${tid}/stat`);
 }
 
+/** By process and thread, as last seen. A thread that has ended keeps its time. */
+const threadTimes_ns = new Map<number, Map<string, number>>();
+
+/** For differences over short times, since `cpuOf_ms` counts in ticks of 10 ms. It misses what a thread uses between the last call and its end. */
+export function exactCpuOf_us(pid: number): number {
+  const times_ns = threadTimes_ns.get(pid) ?? new Map<string, number>();
+  threadTimes_ns.set(pid, times_ns);
+  for (const tid of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      times_ns.set(tid, Number.parseInt(readFileSync(`/proc/${pid}/task/${tid}/schedstat`, 'latin1'), 10));
+    } catch {
+      // It has ended meanwhile.
+    }
+  }
+  return times_ns.values().reduce((sum, time_ns) => sum + time_ns, 0) / 1_000;
+}
+
 export function childrenOf(pid: number): number[] {
   return (readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g) ?? []).map(Number);
 }
