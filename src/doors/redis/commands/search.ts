@@ -2,12 +2,13 @@
 
 import type { CommandContext } from '../execution/context.ts';
 import { rangesByTablet, runOnRanges } from '../execution/fan-out.ts';
-import { DONE, INTEGER_ROWS, type StepForm } from '../execution/step-forms.ts';
+import { DONE, INTEGER_ROWS } from '../execution/step-forms.ts';
 import { databaseOf } from '../keys/databases.ts';
 import { afterEffect, ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
+import type { StepForm } from '../protocol/step-form.ts';
 import { unsupported } from '../search/arguments.ts';
 import { purge, rangeOfDatabase, search } from '../search/cluster/search-run.ts';
 import { type IndexState, writeInfo, writeNames, writeResults } from '../search/replies.ts';

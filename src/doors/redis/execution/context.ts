@@ -13,8 +13,8 @@ import { ErrorText, invalidExpireText, keyTooLongText, replyError } from '../pro
 import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { parseSmallInteger, Request } from '../protocol/request.ts';
 import { slotOf } from '../protocol/slot.ts';
+import type { StepForm } from '../protocol/step-form.ts';
 import type { SearchIndexes } from '../search/cluster/search-indexes.ts';
-import type { StepForm } from './step-forms.ts';
 
 /** Limits that commands obey; changed by CONFIG SET. */
 export interface CommandLimits extends CollectionLimits {

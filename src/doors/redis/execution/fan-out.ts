@@ -9,13 +9,13 @@ import { replyError } from '../protocol/errors.ts';
 import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
 import { ReplyForm, replyBytes } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
+import type { StepForm } from '../protocol/step-form.ts';
 import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import type { Command } from '../table/command-table.ts';
 import { RESULT_KEPT } from './context.ts';
 import { CommandOperation, type PartOwner, WhenElsewhere } from './operation.ts';
 import { errorOfParts, SplitCommand } from './split-command.ts';
 import { SplitRead } from './split-read.ts';
-import type { StepForm } from './step-forms.ts';
 
 /** Splits a command whose keys are all its arguments over tablets, and merges the replies. `isInLane`: the parts are steps. */
 export function startSplit(

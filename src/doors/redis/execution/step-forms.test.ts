@@ -1,7 +1,8 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import type { StepForm } from '../protocol/step-form.ts';
 import { PIECE } from '../search/piece-codec.ts';
-import { COUNT, DRAWN_KEY, INTEGER_ROWS, KEY_LIST, SCANNED_SLOTS, type StepForm } from './step-forms.ts';
+import { COUNT, DRAWN_KEY, INTEGER_ROWS, KEY_LIST, SCANNED_SLOTS } from './step-forms.ts';
 
 let doors: TestDoors;
 

@@ -1,23 +1,11 @@
-/**
- * The results of the door's own steps. One for this node is handed over as it is, and only one for another node becomes RESP. Those
- * bytes are what earlier releases send and read.
- */
+/** The results of the steps that visit tablets. Their bytes are what earlier releases send and read. */
 import { writeTree } from '../protocol/reply-tree.ts';
-import type { ReplyWriter } from '../protocol/reply-writer.ts';
-import { arrayElements, bulkPayload, integerRows, integerValue } from '../protocol/resp-reader.ts';
+import { arrayElements, bulkText, integerRows, integerValue } from '../protocol/resp-reader.ts';
+import type { StepForm } from '../protocol/step-form.ts';
 import type { ScanPlace } from './scan.ts';
 
-/** The asker may keep a result for long, so that must not share memory with the tablet's state or with a larger text. */
-export interface StepForm<Result> {
-  write(reply: ReplyWriter, result: Result): void;
-  /** Never of an error. */
-  read(reply: Buffer): Result;
-}
-
-export const textOf = (element: Buffer): string | undefined => bulkPayload(element)?.latin1Slice();
-
 const numberOf = (element: Buffer | undefined): number => integerValue(element as Buffer) as number;
-const textsOf = (elements: readonly Buffer[]): string[] => elements.map(textOf) as string[];
+const textsOf = (elements: readonly Buffer[]): string[] => elements.map(bulkText) as string[];
 
 export const DONE: StepForm<undefined> = { write: (reply) => reply.ok(), read: () => undefined };
 
@@ -38,7 +26,7 @@ export const DRAWN_KEY: StepForm<DrawnKey> = {
   write: (reply, { count, key }) => writeTree(reply, [count, key]),
   read(reply) {
     const [count, key] = arrayElements(reply) ?? [];
-    return { count: numberOf(count), key: textOf(key as Buffer) };
+    return { count: numberOf(count), key: bulkText(key as Buffer) };
   },
 };
 
@@ -60,6 +48,6 @@ export const SCANNED_DATABASE: StepForm<Scanned<number>> = {
   write: (reply, { keys, next }) => writeTree(reply, [String(next), keys]),
   read(reply) {
     const [next, keys] = arrayElements(reply) as [Buffer, Buffer];
-    return { keys: KEY_LIST.read(keys), next: Number(textOf(next)) };
+    return { keys: KEY_LIST.read(keys), next: Number(bulkText(next)) };
   },
 };

@@ -79,3 +79,6 @@ function digitsBefore(reply: Buffer, at: number): number {
   }
   return at - start;
 }
+
+/** `bulkPayload` as latin1 text. */
+export const bulkText = (reply: Buffer): string | undefined => bulkPayload(reply)?.latin1Slice();

@@ -1,9 +1,9 @@
 /** A piece of a search between nodes: the order for it is JSON, and what it has found is RESP. */
 
-import { type StepForm, textOf } from '../execution/step-forms.ts';
 import { writeTree } from '../protocol/reply-tree.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
-import { arrayElements } from '../protocol/resp-reader.ts';
+import { arrayElements, bulkText } from '../protocol/resp-reader.ts';
+import type { StepForm } from '../protocol/step-form.ts';
 import type { Order, Piece, Progress } from './piece.ts';
 import type { Hit, Rank } from './ranking.ts';
 import type { IndexDefinition } from './schema.ts';
@@ -57,7 +57,7 @@ export const decodeTallyOrder = (text: string): [SearchRequest, Tally | null] =>
 
 export const TALLY: StepForm<Tally> = {
   write: (reply, tally) => writeTree(reply, JSON.stringify(tally)),
-  read: (reply) => JSON.parse(textOf(reply) as string) as Tally,
+  read: (reply) => JSON.parse(bulkText(reply) as string) as Tally,
 };
 
 export const PIECE: StepForm<Piece> = { write: writePiece, read: decodePiece };
@@ -73,12 +73,12 @@ function writePiece(reply: ReplyWriter, { hits, ...progress }: Piece): void {
 
 function decodePiece(reply: Buffer): Piece {
   const [head, ...rows] = arrayElements(reply) as [Buffer, ...Buffer[]];
-  const { scores, states, ...progress } = JSON.parse(textOf(head) as string) as Progress & {
+  const { scores, states, ...progress } = JSON.parse(bulkText(head) as string) as Progress & {
     scores?: number[];
     states?: string[][];
   };
   const hits = rows.map((row, at): Hit => {
-    const [key = '', distance = '', sortKey = '', ...content] = (arrayElements(row) as Buffer[]).map(textOf);
+    const [key = '', distance = '', sortKey = '', ...content] = (arrayElements(row) as Buffer[]).map(bulkText);
     return { key, distance, sortKey, score: scores?.[at] ?? 0, content, state: states?.[at]?.map(Number) };
   });
   return { ...progress, hits };
