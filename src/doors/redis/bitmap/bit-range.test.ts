@@ -24,6 +24,18 @@ function bitsOf(bytes: Buffer): string {
 const onesIn = (bits: string): number => bits.replaceAll('0', '').length;
 
 describe('bits of a range', () => {
+  test.each([63, 64, 127, 2_047, 2_049, 65_536, 65_537, 140_001])(
+    'are counted and found behind %i equal bytes',
+    (length) => {
+      const bytes = Buffer.alloc(length + 300, 0xff).fill(0xef, length + 1, length + 2);
+      const range = { bytes, start: 1, end: length + 2 };
+      expect([countOnes(range), findBit(range, 0, 0, length * 8 + 7)]).toEqual([length * 8 + 7, length * 8 + 3]);
+      expect(findBit({ ...range, end: length + 1 }, 0, 0, length * 8 - 1)).toBe(-1);
+      bytes.fill(0, 1, length + 1);
+      expect([countOnes(range), findBit(range, 1, 0, length * 8 + 7)]).toEqual([7, length * 8]);
+    },
+  );
+
   test('are counted as one by one, at every alignment', async () => {
     await fc.assert(
       fc.property(placed, ({ range, bits }) => {

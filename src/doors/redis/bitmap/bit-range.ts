@@ -1,10 +1,15 @@
 /**
  * Counting and finding bits in part of a buffer. Bits are numbered from the first byte's highest bit, as in SETBIT.
- *
- * The long middle of a range is read as 32-bit words, which is four times as fast as bytes; a value's payload does not
- * begin on a word, so the bytes before and after are taken one by one. Neither task cares for the words' byte order.
  */
 import { assert } from '../../../base/assert.ts';
+import { onesIn } from './ones.ts';
+
+/** For fewer bytes, a call of native code costs more than it saves. */
+const NATIVE_BYTES_MIN = 64;
+/** What `skipBytes` compares at once. */
+const BLOCK_BYTES = 2_048;
+const ZEROS = Buffer.alloc(BLOCK_BYTES);
+const ONES = Buffer.alloc(BLOCK_BYTES, 0xff);
 
 /** A part of a buffer in whole bytes: start <= end. */
 export interface ByteRange {
@@ -13,38 +18,18 @@ export interface ByteRange {
   readonly end: number;
 }
 
-interface Words {
-  /** Where the words begin and end in the buffer. Equal: there are none. */
-  readonly start: number;
-  readonly end: number;
-  readonly words: Uint32Array;
-}
-
-function alignedWords({ bytes, start, end }: ByteRange): Words {
-  const wordsStart = Math.min(end, start + (-(bytes.byteOffset + start) & 3));
-  const count = (end - wordsStart) >>> 2;
-  if (count === 0) return { start: end, end, words: new Uint32Array(0) };
-  const words = new Uint32Array(bytes.buffer, bytes.byteOffset + wordsStart, count);
-  return { start: wordsStart, end: wordsStart + count * 4, words };
-}
-
-/** Number of ones in a 32-bit word, by adding neighbouring groups of bits in parallel. */
-function countWord(word: number): number {
-  let sum = word - ((word >>> 1) & 0x5555_5555);
-  sum = (sum & 0x3333_3333) + ((sum >>> 2) & 0x3333_3333);
-  sum = (sum + (sum >>> 4)) & 0x0f0f_0f0f;
-  return Math.imul(sum, 0x0101_0101) >>> 24;
+/** Number of ones in a byte, by adding neighbouring groups of bits in parallel. */
+function countByte(byte: number): number {
+  const pairs = byte - ((byte >>> 1) & 0x55);
+  const halves = (pairs & 0x33) + ((pairs >>> 2) & 0x33);
+  return (halves + (halves >>> 4)) & 0x0f;
 }
 
 /** Number of ones in whole bytes. */
-export function countOnes(range: ByteRange): number {
-  const middle = alignedWords(range);
+export function countOnes({ bytes, start, end }: ByteRange): number {
+  if (end - start >= NATIVE_BYTES_MIN) return onesIn(bytes.subarray(start, end));
   let count = 0;
-  for (let at = range.start; at < middle.start; at += 1) count += countWord(range.bytes[at] as number);
-  const { words } = middle;
-  // Counted by index: `for of` takes three times as long here (Node 20).
-  for (let index = 0; index < words.length; index += 1) count += countWord(words[index] as number);
-  for (let at = middle.end; at < range.end; at += 1) count += countWord(range.bytes[at] as number);
+  for (let at = start; at < end; at += 1) count += countByte(bytes[at] as number);
   return count;
 }
 
@@ -59,11 +44,11 @@ export function countOnesOfBits(range: ByteRange, first: number, last: number): 
   const { bytes } = range;
   const firstByte = range.start + Math.floor(first / 8);
   const lastByte = range.start + Math.floor(last / 8);
-  if (firstByte === lastByte) return countWord((bytes[firstByte] as number) & byteMask(first % 8, last % 8));
+  if (firstByte === lastByte) return countByte((bytes[firstByte] as number) & byteMask(first % 8, last % 8));
   return (
-    countWord((bytes[firstByte] as number) & byteMask(first % 8, 7)) +
+    countByte((bytes[firstByte] as number) & byteMask(first % 8, 7)) +
     countOnes({ bytes, start: firstByte + 1, end: lastByte }) +
-    countWord((bytes[lastByte] as number) & byteMask(0, last % 8))
+    countByte((bytes[lastByte] as number) & byteMask(0, last % 8))
   );
 }
 
@@ -87,14 +72,11 @@ export function findBit(range: ByteRange, wanted: number, first: number, last: n
 }
 
 /** Index of the first byte in the range that is not `skipped` (0 or 255); the range's end when there is none. */
-function skipBytes(range: ByteRange, skipped: number): number {
-  const { bytes, end } = range;
-  const middle = alignedWords(range);
-  let at = range.start;
-  for (; at < middle.start; at += 1) if (bytes[at] !== skipped) return at;
-  const skippedWord = skipped === 0 ? 0 : 0xffff_ffff;
-  const { words } = middle;
-  for (let index = 0; index < words.length && words[index] === skippedWord; index += 1) at += 4;
-  for (; at < end; at += 1) if (bytes[at] !== skipped) return at;
-  return end;
+function skipBytes({ bytes, start, end }: ByteRange, skipped: number): number {
+  const block = skipped === 0 ? ZEROS : ONES;
+  let at = start;
+  for (let size = BLOCK_BYTES; size >= NATIVE_BYTES_MIN; size /= 4)
+    while (at + size <= end && block.compare(bytes, at, at + size, 0, size) === 0) at += size;
+  while (at < end && bytes[at] === skipped) at += 1;
+  return at;
 }

@@ -10,8 +10,9 @@ import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
+import { putComputed } from '../strings/string-editor.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
-import { hyperLogLogAt, putHyperLogLog, sound } from './hyperloglog.ts';
+import { hyperLogLogAt, sound } from './hyperloglog.ts';
 
 interface Found {
   readonly payload: Buffer;
@@ -22,7 +23,7 @@ interface Found {
 function storeDense(context: CommandContext, { payload, expire_ms }: Found): Buffer {
   if (!isSparse(payload)) return payload;
   const dense = sound(toDense(payload));
-  putHyperLogLog(context, context.key(2), dense, expire_ms);
+  putComputed(context, context.key(2), dense, expire_ms);
   return dense;
 }
 

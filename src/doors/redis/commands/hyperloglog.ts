@@ -1,7 +1,7 @@
 /** PFADD, PFCOUNT, PFMERGE: how many different elements there were, to about 0.8 %, in at most 12 KB. */
 
 import type { CommandContext } from '../execution/context.ts';
-import { cachedEstimate, emptySparse, isHyperLogLog, isSparse } from '../hyperloglog/format.ts';
+import { cachedEstimate, emptySparse, isHyperLogLog, isSparse, markStale, packDense } from '../hyperloglog/format.ts';
 import {
   CORRUPT,
   type Corrupt,
@@ -9,12 +9,14 @@ import {
   countOfRegisters,
   HyperLogLogEditor,
   mergeInto,
+  raisedTo,
 } from '../hyperloglog/hyperloglog.ts';
 import { markOf, REGISTER_COUNT } from '../hyperloglog/registers.ts';
-import { expireOf, headerBytes, ValueFlag, ValueType } from '../keys/value.ts';
+import { expireOf } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import { bytesOf } from '../strings/stored-string.ts';
+import { putComputed } from '../strings/string-editor.ts';
 import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 /** The HyperLogLog at the key that argument `index` is, and when it expires; undefined when there is none. */
@@ -33,13 +35,6 @@ export function hyperLogLogAt(
 export function sound<Result>(result: Result | Corrupt): Result {
   if (result === CORRUPT) throw replyError('INVALIDOBJ Corrupted HLL object detected');
   return result;
-}
-
-export function putHyperLogLog(context: CommandContext, key: string, payload: Buffer, expire_ms: number): void {
-  const { keyspace, slot } = context;
-  const value = keyspace.newValue(ValueType.string, ValueFlag.changedInPlace, expire_ms, payload.length);
-  payload.copy(value, headerBytes(expire_ms));
-  keyspace.put(slot, key, value, expire_ms);
 }
 
 function editorFor(context: CommandContext, payload: Buffer | undefined): HyperLogLogEditor {
@@ -67,7 +62,7 @@ export const pfadd = {
     const updated = editor.changed || found === undefined;
     if (updated) {
       editor.markStale();
-      putHyperLogLog(context, context.key(1), editor.payload, found?.expire_ms ?? 0);
+      putComputed(context, context.key(1), editor.payload, found?.expire_ms ?? 0);
     }
     context.reply.constant(updated ? Constant.one : Constant.zero);
   },
@@ -123,11 +118,12 @@ export const pfmerge = {
       sound(mergeInto(registers, found.payload));
     }
     const target = hyperLogLogAt(context, 1);
-    const editor = editorFor(context, target?.payload);
-    if (dense) sound(editor.makeDense());
-    for (const [index, value] of registers.entries()) if (value !== 0) sound(editor.raise({ index, value }));
-    editor.markStale();
-    putHyperLogLog(context, context.key(1), editor.payload, target?.expire_ms ?? 0);
+    const before = target?.payload ?? emptySparse();
+    const merged = dense
+      ? packDense(before, registers)
+      : sound(raisedTo(before, registers, context.limits.sparseHyperLogLogBytes_max));
+    markStale(merged);
+    putComputed(context, context.key(1), merged, target?.expire_ms ?? 0);
     context.reply.ok();
   },
 } as const satisfies CommandSpec;

@@ -16,7 +16,7 @@ import { REGISTER_COUNT } from './registers.ts';
 
 export const HEADER_BYTES = 16;
 const REGISTER_BITS = 6;
-const DENSE_BYTES = HEADER_BYTES + (REGISTER_COUNT * REGISTER_BITS) / 8;
+export const DENSE_BYTES = HEADER_BYTES + (REGISTER_COUNT * REGISTER_BITS) / 8;
 
 const Encoding = { dense: 0, sparse: 1 } as const;
 const ENCODING_AT = 4;
@@ -74,21 +74,44 @@ export function denseRegister(payload: Uint8Array, index: number): number {
   return (((payload[at] as number) | ((payload[at + 1] ?? 0) << 8)) >>> shift) & 0x3f;
 }
 
-/** All registers of a dense HyperLogLog, a byte each: four of them are three bytes. */
+/**
+ * Raises `registers`, a byte each, to those of a dense HyperLogLog. Four registers are three bytes there and one word here, and they are
+ * compared at once: a byte has two bits to spare, so no subtraction borrows from its neighbour.
+ */
+export function raiseToDense(registers: Uint8Array, payload: Uint8Array): void {
+  const words = new DataView(registers.buffer, registers.byteOffset, REGISTER_COUNT);
+  const packed = new DataView(payload.buffer, payload.byteOffset, DENSE_BYTES);
+  // Each word is read from one byte earlier, so that the last does not reach past the end.
+  for (let index = 0, at = HEADER_BYTES - 1; index < REGISTER_COUNT; index += 4, at += 3) {
+    const four = packed.getInt32(at, true);
+    const other =
+      ((four >>> 8) & 0x3f) | ((four >>> 6) & 0x3f00) | ((four >>> 4) & 0x3f_0000) | ((four >>> 2) & 0x3f00_0000);
+    const own = words.getInt32(index, true);
+    const isKept = ((own | 0x4040_4040) - other) & 0x4040_4040;
+    const kept = isKept - (isKept >>> 6);
+    words.setInt32(index, (own & kept) | (other & ~kept), true);
+  }
+}
+
+/** All registers of a dense HyperLogLog, a byte each. */
 export function unpackDense(payload: Uint8Array): Uint8Array {
   const registers = new Uint8Array(REGISTER_COUNT);
-  let at = HEADER_BYTES;
-  for (let index = 0; index < REGISTER_COUNT; index += 4) {
-    const first = payload[at] as number;
-    const second = payload[at + 1] as number;
-    const third = payload[at + 2] as number;
-    registers[index] = first & 0x3f;
-    registers[index + 1] = ((first >>> 6) | (second << 2)) & 0x3f;
-    registers[index + 2] = ((second >>> 4) | (third << 4)) & 0x3f;
-    registers[index + 3] = third >>> 2;
-    at += 3;
-  }
+  raiseToDense(registers, payload);
   return registers;
+}
+
+/** A dense HyperLogLog with the header's estimate of `source` and these registers, a byte each. */
+export function packDense(source: Buffer, registers: Uint8Array): Buffer {
+  const payload = emptyDense(source);
+  const words = new DataView(registers.buffer, registers.byteOffset, REGISTER_COUNT);
+  for (let index = 0, at = HEADER_BYTES; index < REGISTER_COUNT; index += 4, at += 3) {
+    const word = words.getInt32(index, true);
+    const four = (word & 0x3f) | ((word >>> 2) & 0xfc0) | ((word >>> 4) & 0x3_f000) | ((word >>> 6) & 0xfc_0000);
+    payload[at] = four;
+    payload[at + 1] = four >>> 8;
+    payload[at + 2] = four >>> 16;
+  }
+  return payload;
 }
 
 export function setDenseRegister(payload: Uint8Array, index: number, value: number): void {

@@ -1,11 +1,14 @@
 import * as fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { CountMemory } from './count-memory.ts';
+import { estimate, newHistogram } from './estimate.ts';
 import {
   denseRegister,
   emptyDense,
   emptySparse,
   isHyperLogLog,
   isSparse,
+  packDense,
   setDenseRegister,
   unpackDense,
 } from './format.ts';
@@ -157,5 +160,37 @@ describe('a HyperLogLog', () => {
     ['a dense one of the wrong length', `HYLL\0${'\0'.repeat(12_000)}`],
   ])('is not what has %s', (_, text) => {
     expect(isHyperLogLog(Buffer.from(text, 'latin1'))).toBe(false);
+  });
+});
+
+describe('dense registers', () => {
+  const some = fc.uint8Array({ min: 0, max: 63, minLength: 61, maxLength: 61 });
+  const all = some.map((values) => Uint8Array.from({ length: REGISTER_COUNT }, (_, at) => values[at % 61] as number));
+
+  test('are packed, merged and counted as one by one', async () => {
+    await fc.assert(
+      fc.property(all, all, (own, other) => {
+        const payload = emptyDense(emptySparse());
+        for (const [index, value] of other.entries()) setDenseRegister(payload, index, value);
+        expect(packDense(emptySparse(), other).equals(payload)).toBe(true);
+        const highest = own.map((value, index) => Math.max(value, other[index] as number));
+        mergeInto(own, payload);
+        expect(Buffer.compare(own, highest)).toBe(0);
+        const histogram = newHistogram();
+        for (const value of other) histogram[value] = (histogram[value] as number) + 1;
+        expect(countOf(payload)).toBe(estimate(histogram));
+      }),
+      { numRuns: 30 },
+    );
+  });
+
+  test('are counted again only when one has changed', () => {
+    const countings = vi.spyOn(CountMemory.prototype, 'add');
+    onTestFinished(() => countings.mockRestore());
+    const payload = emptyDense(emptySparse());
+    setDenseRegister(payload, 7_000, 9);
+    expect([countOf(payload), countOf(Buffer.from(payload)), countings.mock.calls.length]).toEqual([1, 1, 1]);
+    setDenseRegister(payload, REGISTER_COUNT - 1, 1);
+    expect([countOf(payload), countings.mock.calls.length]).toEqual([2, 2]);
   });
 });

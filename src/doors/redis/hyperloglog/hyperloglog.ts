@@ -1,6 +1,15 @@
 /** Working on HyperLogLogs: adding, merging, counting, turning dense. Callers have checked `isHyperLogLog`. */
+import { CountMemory } from './count-memory.ts';
 import { estimate, newHistogram } from './estimate.ts';
-import { denseRegister, emptyDense, isSparse, markStale, setDenseRegister, unpackDense } from './format.ts';
+import {
+  denseRegister,
+  emptyDense,
+  isSparse,
+  markStale,
+  raiseToDense,
+  setDenseRegister,
+  unpackDense,
+} from './format.ts';
 import { type Mark, REGISTER_COUNT } from './registers.ts';
 import { SetResult, SparseEditor, visitRuns } from './sparse.ts';
 
@@ -77,16 +86,32 @@ export function mergeInto(registers: Uint8Array, payload: Buffer): Corrupt | und
     });
     return isWhole ? undefined : CORRUPT;
   }
-  const others = unpackDense(payload);
-  for (let index = 0; index < REGISTER_COUNT; index += 1) {
-    const value = others[index] as number;
-    if ((registers[index] as number) < value) registers[index] = value;
-  }
+  raiseToDense(registers, payload);
   return undefined;
 }
 
+/** A copy of `target` that is raised to these registers, and sparse as long as it can be. */
+export function raisedTo(target: Buffer, registers: Uint8Array, sparseBytes_max: number): Buffer | Corrupt {
+  const editor = new HyperLogLogEditor(target, sparseBytes_max);
+  for (let index = 0; index < REGISTER_COUNT; index += 1) {
+    const value = registers[index] as number;
+    if (value !== 0 && editor.raise({ index, value }) === CORRUPT) return CORRUPT;
+  }
+  return editor.payload;
+}
+
+const counted = new CountMemory();
+
 /** The estimate for a HyperLogLog. */
 export function countOf(payload: Buffer): number | Corrupt {
+  const known = counted.get(payload);
+  if (known !== undefined) return known;
+  const count = countAnew(payload);
+  if (count !== CORRUPT) counted.add(payload, count);
+  return count;
+}
+
+function countAnew(payload: Buffer): number | Corrupt {
   if (!isSparse(payload)) return countOfRegisters(unpackDense(payload));
   const histogram = newHistogram();
   const isWhole = visitRuns(payload, (_, { length, value }) => {
@@ -95,9 +120,21 @@ export function countOf(payload: Buffer): number | Corrupt {
   return isWhole ? estimate(histogram) : CORRUPT;
 }
 
+/** Four histograms: neighbouring registers are often equal, and each increment of one counter would wait for the one before. */
+const quarters = new Uint32Array(4 * 64);
+
 /** The estimate for registers of one byte each. */
 export function countOfRegisters(registers: Uint8Array): number {
+  const words = new DataView(registers.buffer, registers.byteOffset, REGISTER_COUNT);
+  const counts = quarters.fill(0);
+  for (let index = 0; index < REGISTER_COUNT; index += 4) {
+    const word = words.getInt32(index, true);
+    (counts[word & 0x3f] as number) += 1;
+    (counts[64 + ((word >>> 8) & 0x3f)] as number) += 1;
+    (counts[128 + ((word >>> 16) & 0x3f)] as number) += 1;
+    (counts[192 + (word >>> 24)] as number) += 1;
+  }
   const histogram = newHistogram();
-  for (const value of registers) histogram[value] = (histogram[value] as number) + 1;
+  for (let at = 0; at < counts.length; at += 1) (histogram[at % 64] as number) += counts[at] as number;
   return estimate(histogram);
 }

@@ -50,6 +50,11 @@ export class StoredString {
     return this.#value.subarray(from, from + length);
   }
 
+  /** Fills `target` with the bytes from `start` on, and with zeros behind the end of the string. */
+  copyTo(target: Buffer, start: number): void {
+    target.fill(0, this.read(start, start + target.length).copy(target));
+  }
+
   #readPieces(space: ElementSpace, start: number, length: number): Buffer {
     const size = this.#pieceBytes;
     const first = Math.floor(start / size);

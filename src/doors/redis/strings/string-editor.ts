@@ -48,10 +48,26 @@ export function setString(
     return;
   }
   const bytes = source.subarray(start, end);
+  const owned = (bytes.length >= ROOM_DATA_BYTES_MIN ? claimRoom(bytes, 0) : null) ?? Buffer.from(bytes);
+  putDetached(context, key, owned, expire_ms);
+}
+
+/** As `setString`, for bytes that a command has made and will not change any more. Their encoding is `raw`. */
+export function putComputed(context: StringPlace, key: string, bytes: Buffer, expire_ms: number): void {
+  if (bytes.length > ATTACHED_BYTES_MAX.value) {
+    putDetached(context, key, bytes, expire_ms);
+    return;
+  }
+  const value = context.keyspace.newValue(ValueType.string, ValueFlag.changedInPlace, expire_ms, bytes.length);
+  value.set(bytes, headerBytes(expire_ms));
+  context.keyspace.put(context.slot, key, value, expire_ms);
+}
+
+function putDetached(context: StringPlace, key: string, bytes: Buffer, expire_ms: number): void {
+  const { keyspace, slot } = context;
   // Writing over the old piece leaves nothing to reclaim.
   const id = idOfSinglePiece(keyspace.findStored(slot, key)) ?? keyspace.newCollectionId(slot);
-  const piece = (bytes.length >= ROOM_DATA_BYTES_MIN ? claimRoom(bytes, 0) : null) ?? Buffer.from(bytes);
-  keyspace.put(slot, key, putSinglePiece(context, id, piece, expire_ms), expire_ms);
+  keyspace.put(slot, key, putSinglePiece(context, id, bytes, expire_ms), expire_ms);
 }
 
 function idOfSinglePiece(value: Buffer | undefined): string | undefined {
