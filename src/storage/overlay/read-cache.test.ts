@@ -130,10 +130,79 @@ describe('a read cache', () => {
     add(none, 'a', value);
     expect(get(none, 'a')).toBeUndefined();
     const some = new ReadCachePool(1_000_000).open();
-    add(some, 'large', Buffer.alloc(20_000));
+    add(some, 'large', Buffer.alloc(200_000));
+    add(some, 'large', Buffer.alloc(200_000));
     add(some, 'small', value);
     expect(get(some, 'large')).toBeUndefined();
     expect(get(some, 'small')).toEqual(value);
+  });
+});
+
+describe('large values', () => {
+  const large = Buffer.alloc(100_001, 'large');
+
+  it('get in at their second reading, and give their memory back when they are written', () => {
+    const pool = new ReadCachePool(1_000_000);
+    const cache = pool.open();
+    add(cache, 'a', large);
+    expect(get(cache, 'a')).toBeUndefined();
+    add(cache, 'a', large);
+    expect(get(cache, 'a')?.equals(large)).toBe(true);
+    cache.replace(hashed.of('a'), Buffer.alloc(100_000));
+    expect([get(cache, 'a'), pool.heldBytes]).toEqual([undefined, 0]);
+  });
+
+  it('stay out when more of them are read in turn than fit', () => {
+    const cache = new ReadCachePool(1_000_000).open();
+    for (let i = 0; i < 100; i++) add(cache, `k${i % 20}`, large);
+    expect(cache.size).toBe(0);
+  });
+
+  it('keep within the pool, and leave half of it to small ones', () => {
+    const pool = new ReadCachePool(1_000_000);
+    const cache = pool.open();
+    for (let i = 0; i < 2_000; i++) add(cache, `small${i}`, Buffer.alloc(100));
+    for (let i = 0; i < 200; i++) {
+      add(cache, `large${i >> 1}`, large);
+      expect(pool.heldBytes).toBeLessThanOrEqual(1_000_000);
+    }
+    expect(cache.size).toBe(2_007);
+    cache.close();
+    expect(pool.values).toMatchObject({ heldBytes: 0, liveBytes: 0, largeBytes: 0 });
+  });
+
+  it('outlast the compaction of small ones without a copy, and go with their range', () => {
+    const pool = new ReadCachePool(16_000);
+    pool.limitTo(1e9);
+    const cache = pool.open();
+    for (const key of ['a', 'a', 'b', 'b']) add(cache, key, large);
+    const memory = get(cache, 'a')?.buffer;
+    for (let i = 0; i < 20_000; i++) cache.replace(hashed.of('hot'), Buffer.alloc(200));
+    const ranges = new RangeSet();
+    ranges.add('b', 'c');
+    Array.from(cache.deleteRanges(ranges));
+    expect([get(cache, 'a')?.buffer === memory, get(cache, 'b')]).toEqual([true, undefined]);
+    expect(pool.heldBytes).toBeLessThan(400_000);
+  });
+
+  it('are kept in a run from its second reading on', () => {
+    const store = new MemoryStore();
+    store.apply(
+      [],
+      [
+        ['row', large],
+        ['row2', value],
+        ['table', Buffer.alloc(600_000)],
+      ],
+    );
+    const cache = new ReadCachePool(8_000_000).open();
+    const scanned = (lo: string, hi: string): number => {
+      const before = store.scanned;
+      cache.scan(store, lo, hi, false, (key, found) => found.equals(store.get(key) as Buffer));
+      return store.scanned - before;
+    };
+    expect([1, 2, 3].map(() => scanned('r', 's'))).toEqual([2, 2, 0]);
+    expect([1, 2, 3].map(() => scanned('t', 'u'))).toEqual([1, 1, 1]);
   });
 });
 

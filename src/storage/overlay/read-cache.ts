@@ -7,7 +7,8 @@
  * A pool can be given more memory than it began with. Only values get that, since runs are objects that V8 has to mark.
  *
  * Once the room is nearly used, a key gets in only when it was asked for twice within a while: under reads that are spread
- * over more keys than there is room for, nearly everything would be forgotten before it is read again.
+ * over more keys than there is room for, nearly everything would be forgotten before it is read again. A large value always
+ * has to be asked for twice (large-reads.ts), and leaves when it is written.
  *
  * Whoever changes the store says so here (`replace`, `deleteRanges`, `flushed`, `clear`).
  */
@@ -15,14 +16,16 @@
 import type { ByteKey, OrderedStore, Visitor } from '../ordered-store.ts';
 import type { RecordPlace } from './hash-slots.ts';
 import type { HashedKey } from './hashed-key.ts';
+import { LargeReads } from './large-reads.ts';
 import type { RangeSet } from './range-set.ts';
 import { RunCache, type RunMemory } from './run-cache.ts';
-import { ValueCache, ValueMemory } from './value-cache.ts';
+import { SMALL_BYTES_MAX, ValueCache, ValueMemory } from './value-cache.ts';
 
 /** Up to this part of their room, values get in at their first read. */
 const OPEN_PART = 3 / 4;
-/** Larger values cost little more from the store, for what they would push out. */
-const VALUE_BYTES_MAX = 16 * 1024;
+/** A value takes at most this part of the pool, and no more than can be copied in a few milliseconds. */
+const LARGE_PART = 1 / 8;
+const LARGE_BYTES_MAX = 16 * 1_048_576;
 /** Bits that remember keys which were asked for once, by hash; emptied when a quarter of them may be set. */
 const SEEN_BITS = { min: 2 ** 18, max: 2 ** 28 };
 /** About one bit for each value that fits. With fewer, a large pool that is full would admit next to nothing. */
@@ -76,7 +79,9 @@ export class ReadCache {
   /** `value` is what the store has for `key`, which the cache does not have. */
   add(key: ByteKey, hashed: HashedKey, value: Buffer | null): void {
     this.#pool.misses += 1;
-    if (this.#pool.admitsValue(key)) this.#add(hashed, value);
+    const bytes = value?.length ?? 0;
+    if (bytes > SMALL_BYTES_MAX ? this.#pool.admitsLargeValue(key, bytes) : this.#pool.admitsValue(key))
+      this.#add(hashed, value);
   }
 
   /** As `scan` of the store, without the cells above it. Values are shared: not to be changed. */
@@ -92,12 +97,12 @@ export class ReadCache {
   }
 
   /**
-   * The store gets another value for the key, or none. A key that is here stays, and others get in while there is room to spare: what
-   * was written is soon read, if only by its next write.
+   * The store gets another value for the key, or none. With a small one, a key that is here stays, and others get in while there is room
+   * to spare: what was written is soon read, if only by its next write.
    */
   replace(key: HashedKey, value: Buffer | null): void {
     const isKept = this.#values.remove(key) || (this.#isRead && this.#pool.hasSpareRoom);
-    if (isKept && value !== null) this.#add(key, value);
+    if (isKept && value !== null && value.length <= SMALL_BYTES_MAX) this.#add(key, value);
   }
 
   /** The store has nothing left in these ranges. It is done in steps, and no key of them may be added meanwhile. */
@@ -122,7 +127,6 @@ export class ReadCache {
   }
 
   #add(key: HashedKey, value: Buffer | null): void {
-    if (value !== null && value.length > VALUE_BYTES_MAX) return;
     this.#values.add(key, value);
     this.#pool.makeRoom();
     this.#pool.values.compact();
@@ -136,6 +140,8 @@ export class ReadCachePool implements RunMemory {
   hits = 0;
   misses = 0;
   readonly #caches = new Set<ReadCache>();
+  readonly #largeValues = new LargeReads();
+  readonly #largeRuns = new LargeReads();
   readonly #firstBytesMax: number;
   #bytesMax: number;
   #youngBytes = 0;
@@ -189,6 +195,19 @@ export class ReadCachePool implements RunMemory {
 
   admitsValue(key: ByteKey): boolean {
     return this.#bytesMax > 0 && (this.hasSpareRoom || this.#wasAskedFor(key));
+  }
+
+  admitsLargeValue(key: ByteKey, bytes: number): boolean {
+    if (bytes > Math.min(LARGE_BYTES_MAX, this.#bytesMax * LARGE_PART)) return false;
+    return this.#largeValues.isRepeated(hashOf(key), bytes, this.#bytesMax);
+  }
+
+  admitsLargeRun(key: ByteKey, bytes: number): boolean {
+    return this.#largeRuns.isRepeated(hashOf(key), bytes, 2 * this.#generationBytes);
+  }
+
+  get largeRunBytesMax(): number {
+    return Math.min(LARGE_BYTES_MAX, this.#generationBytes / 4);
   }
 
   get hasSpareRoom(): boolean {

@@ -7,9 +7,11 @@
  */
 import { threshold } from '../../base/thresholds.ts';
 import type { ByteKey, OrderedStore, Visitor } from '../ordered-store.ts';
+import { SMALL_BYTES_MAX } from './value-cache.ts';
 
 /** Longer runs are read from the store each time: they are no cheaper here for what they push out. */
 const ENTRIES_MAX = threshold('storage.run-entries', 256, 2);
+/** A run may have more only by its large values, such as a row with a blob. */
 const BYTES_MAX = 64 * 1024;
 /** A run in its Map; an entry of it, with the heads of its key and value. */
 const RUN_BYTES = 200;
@@ -27,6 +29,9 @@ interface Run {
 export interface RunMemory {
   /** Whether what begins at `key` is worth keeping. */
   admits(key: ByteKey): boolean;
+  /** The same for a run that is longer than usual, and has `bytes`. */
+  admitsLargeRun(key: ByteKey, bytes: number): boolean;
+  readonly largeRunBytesMax: number;
   claim(bytes: number): boolean;
   release(youngBytes: number, oldBytes: number): void;
 }
@@ -116,6 +121,7 @@ export class RunCache {
     const keys: ByteKey[] = [];
     const values: Buffer[] = [];
     let bytes = before.bytes;
+    let bytes_max = Math.max(BYTES_MAX, bytes);
     let room = ENTRIES_MAX.value - before.keys.length;
     let through: ByteKey | null = this.#reverse ? lo : hi;
     store.scan(lo, hi, this.#reverse, (key, value) => {
@@ -123,13 +129,15 @@ export class RunCache {
         keys.push(key);
         values.push(value);
         bytes += ENTRY_BYTES + key.length + value.length;
+        if (value.length > SMALL_BYTES_MAX)
+          bytes_max = Math.max(bytes_max, Math.min(bytes_max + value.length, this.#memory.largeRunBytesMax));
       }
-      room = bytes > BYTES_MAX ? -1 : room - 1;
+      room = bytes > bytes_max ? -1 : room - 1;
       if (visit(key, value)) return true;
       through = null;
       return false;
     });
-    if (room < 0) return;
+    if (room < 0 || (bytes > BYTES_MAX && !this.#memory.admitsLargeRun(start, bytes))) return;
     this.#young.delete(start);
     this.#add(start, {
       keys: before.keys.concat(keys),

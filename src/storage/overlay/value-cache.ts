@@ -1,6 +1,7 @@
 /**
  * The values of one read cache (read-cache.ts). Records are appended to blocks, and the oldest block is forgotten as a whole. A hit
  * costs two cache misses and changes nothing. A block is never written twice, so a value that was handed out stays as it is.
+ * A large value has a block to itself, which goes when the value does.
  *
  * A record, in words:   mark | the key (hashed-key.ts) | the value
  * The mark is the value's length in bytes plus one, or 0 for a key that the store does not have. It is inverted when the record is removed.
@@ -9,6 +10,9 @@ import { viewOf } from '../../base/view-of.ts';
 import { HashSlots, NO_SLOT, type RecordPlace } from './hash-slots.ts';
 import { HashedKey, wordsOf } from './hashed-key.ts';
 import type { RangeSet } from './range-set.ts';
+
+/** A value of more is large. */
+export const SMALL_BYTES_MAX = 16 * 1024;
 
 const KEY = 1;
 const WORD_BYTES = 4;
@@ -33,6 +37,7 @@ export interface CacheBlock {
   readonly memory: ArrayBuffer;
   readonly words: Int32Array;
   readonly bytes: Buffer;
+  readonly isLarge: boolean;
   /** In words. */
   used: number;
 }
@@ -41,6 +46,9 @@ export interface CacheBlock {
 export class ValueMemory {
   /** Oldest first. */
   readonly blocks = new Set<CacheBlock>();
+  /** Those of them that are one large value. */
+  readonly largeBlocks = new Set<CacheBlock>();
+  largeBytes = 0;
   readonly blockWords_max: number;
   heldBytes = 0;
   /** The part of it that has not been removed or replaced. */
@@ -73,6 +81,12 @@ export class ValueMemory {
 
   shrinkTo(bytes: number): void {
     if (this.heldBytes <= bytes) return;
+    // A byte of a small value saves more work, so large ones give way as long as they have more than half.
+    for (const block of this.largeBlocks) {
+      if (this.largeBytes <= bytes / 2) break;
+      block.cache.forget(block);
+      if (this.heldBytes <= bytes) return;
+    }
     for (const block of this.blocks) {
       block.cache.forget(block);
       if (this.heldBytes <= bytes) return;
@@ -126,11 +140,11 @@ export class ValueCache {
     return true;
   }
 
-  /** For a key that is not here. Key and value together fit into the largest block. */
+  /** For a key that is not here. */
   add(key: HashedKey, value: Uint8Array | null): void {
     const mark = value === null ? 0 : value.length + 1;
     const size = KEY + key.recordWords + wordsOf(mark - 1);
-    const block = this.#blockWithRoom(size);
+    const block = mark - 1 > SMALL_BYTES_MAX ? this.#largeBlock(size) : this.#blockWithRoom(size);
     if (block === undefined) return;
     this.#memory.addedBytes += size * WORD_BYTES;
     const at = block.used;
@@ -147,11 +161,13 @@ export class ValueCache {
     const slot = this.#find(key);
     if (slot === NO_SLOT) return false;
     const address = this.#slots.address(slot);
-    const { words } = this.#blockOf(address);
+    const block = this.#blockOf(address);
+    const { words } = block;
     const at = address & PLACE_MASK;
     words[at] = ~(words[at] as number);
     this.#slots.remove(slot);
     this.#count(-1, recordWords(words, at));
+    if (block.isLarge) this.#release(block);
     return true;
   }
 
@@ -163,7 +179,7 @@ export class ValueCache {
       for (const block of this.#blocks.slice()) {
         if (block === undefined || this.#blocks[block.number] !== block) continue;
         this.#removeFrom(block, ranges);
-        words += block.used;
+        words += block.isLarge ? KEY : block.used;
         if (words <= PLACE_MASK) continue;
         words = 0;
         yield;
@@ -175,6 +191,11 @@ export class ValueCache {
 
   /** Gives up the block, and keeps its records. Not during `removeRanges`: one could move to a block that it has passed, and stay. */
   evacuate(block: CacheBlock): void {
+    if (block.isLarge) {
+      this.#memory.blocks.delete(block);
+      this.#memory.blocks.add(block);
+      return;
+    }
     if (block === this.#open) this.#open = undefined;
     const { words, used } = block;
     for (let at = 0; at < used && this.#removals === 0; at += recordWords(words, at)) {
@@ -195,7 +216,7 @@ export class ValueCache {
 
   forget(block: CacheBlock): void {
     this.#removeFrom(block, null);
-    this.#release(block);
+    if (!block.isLarge) this.#release(block);
   }
 
   clear(): void {
@@ -244,15 +265,31 @@ export class ValueCache {
     return block === undefined || block.used + words > block.words.length ? this.#openBlock(words) : block;
   }
 
-  /** Undefined when the addresses are used up, at 8 GiB for one tablet. */
   #openBlock(words_min: number): CacheBlock | undefined {
+    const doubled = Math.max(BLOCK_WORDS_MIN, 2 * (this.#open?.words.length ?? 0));
+    const block = this.#newBlock(Math.max(words_min, Math.min(doubled, this.#memory.blockWords_max)), false);
+    this.#open = block ?? this.#open;
+    return block;
+  }
+
+  #largeBlock(words: number): CacheBlock | undefined {
+    // They leave half of the addresses to small values.
+    const block =
+      this.#blocks.length - this.#freeNumbers.length < BLOCKS_MAX / 2 ? this.#newBlock(words, true) : undefined;
+    if (block === undefined) return undefined;
+    this.#memory.largeBlocks.add(block);
+    this.#memory.largeBytes += block.memory.byteLength;
+    return block;
+  }
+
+  /** Undefined when the addresses are used up, at 8 GiB for one tablet. */
+  #newBlock(size: number, isLarge: boolean): CacheBlock | undefined {
     const number = this.#freeNumbers.pop() ?? this.#blocks.length;
     if (number >= BLOCKS_MAX) return undefined;
-    const doubled = Math.max(BLOCK_WORDS_MIN, 2 * (this.#open?.words.length ?? 0));
-    const memory = new ArrayBuffer(Math.max(words_min, Math.min(doubled, this.#memory.blockWords_max)) * WORD_BYTES);
-    const block = { cache: this, number, memory, words: new Int32Array(memory), bytes: Buffer.from(memory), used: 0 };
+    const memory = new ArrayBuffer(size * WORD_BYTES);
+    const [words, bytes] = [new Int32Array(memory), Buffer.from(memory)];
+    const block = { cache: this, number, memory, words, bytes, isLarge, used: 0 };
     this.#blocks[number] = block;
-    this.#open = block;
     this.#memory.blocks.add(block);
     this.#memory.heldBytes += memory.byteLength;
     return block;
@@ -264,6 +301,7 @@ export class ValueCache {
     this.#freeNumbers.push(block.number);
     this.#memory.blocks.delete(block);
     this.#memory.heldBytes -= block.memory.byteLength;
+    if (this.#memory.largeBlocks.delete(block)) this.#memory.largeBytes -= block.memory.byteLength;
   }
 }
 
