@@ -1,7 +1,16 @@
 /** PFADD, PFCOUNT, PFMERGE: how many different elements there were, to about 0.8 %, in at most 12 KB. */
 
 import type { CommandContext } from '../execution/context.ts';
-import { cachedEstimate, emptySparse, isHyperLogLog, isSparse, markStale, packDense } from '../hyperloglog/format.ts';
+import {
+  cachedEstimate,
+  DENSE_BYTES,
+  emptySparse,
+  HEADER_BYTES,
+  isHyperLogLog,
+  isSparse,
+  markStale,
+  packDense,
+} from '../hyperloglog/format.ts';
 import {
   CORRUPT,
   type Corrupt,
@@ -11,12 +20,13 @@ import {
   mergeInto,
   raisedTo,
 } from '../hyperloglog/hyperloglog.ts';
-import { markOf, REGISTER_COUNT } from '../hyperloglog/registers.ts';
+import { type Mark, markOf, REGISTER_COUNT } from '../hyperloglog/registers.ts';
+import { markStoredStale, raiseStored } from '../hyperloglog/stored-registers.ts';
 import { expireOf } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
-import { bytesOf } from '../strings/stored-string.ts';
-import { putComputed } from '../strings/string-editor.ts';
+import { bytesOf, lengthOf } from '../strings/stored-string.ts';
+import { editString, putComputed } from '../strings/string-editor.ts';
 import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 /** The HyperLogLog at the key that argument `index` is, and when it expires; undefined when there is none. */
@@ -25,10 +35,13 @@ export function hyperLogLogAt(
   index: number,
 ): { payload: Buffer; expire_ms: number } | undefined {
   const value = context.keyspace.findString(context.slot, context.key(index));
-  if (value === undefined) return undefined;
+  return value === undefined ? undefined : { payload: payloadOf(context, value), expire_ms: expireOf(value) };
+}
+
+function payloadOf(context: CommandContext, value: Buffer): Buffer {
   const payload = bytesOf(context, value);
   if (!isHyperLogLog(payload)) throw replyError('WRONGTYPE Key is not a valid HyperLogLog string value.');
-  return { payload, expire_ms: expireOf(value) };
+  return payload;
 }
 
 /** Ends the command with an error when what an operation gave is `CORRUPT`. */
@@ -37,8 +50,33 @@ export function sound<Result>(result: Result | Corrupt): Result {
   return result;
 }
 
-function editorFor(context: CommandContext, payload: Buffer | undefined): HyperLogLogEditor {
-  return new HyperLogLogEditor(payload ?? emptySparse(), context.limits.sparseHyperLogLogBytes_max);
+function markAt({ request }: CommandContext, index: number): Mark {
+  return markOf(request.buffer, request.start(index), request.end(index));
+}
+
+/** Whether it has changed; undefined unless the key has a dense HyperLogLog. */
+function addToDense(context: CommandContext, value: Buffer | undefined): boolean | undefined {
+  if (lengthOf(value) !== DENSE_BYTES) return undefined;
+  const editor = editString(context, value, 0);
+  const header = editor.read(0, HEADER_BYTES);
+  if (!isHyperLogLog(header, DENSE_BYTES) || isSparse(header)) return undefined;
+  let isChanged = false;
+  for (let index = 2; index < context.request.count; index += 1)
+    if (raiseStored(editor, markAt(context, index))) isChanged = true;
+  if (!isChanged) return false;
+  markStoredStale(editor, header);
+  editor.save(context.key(1));
+  return true;
+}
+
+function addToSparse(context: CommandContext, value: Buffer | undefined): boolean {
+  const payload = value === undefined ? emptySparse() : payloadOf(context, value);
+  const editor = new HyperLogLogEditor(payload, context.limits.sparseHyperLogLogBytes_max);
+  for (let index = 2; index < context.request.count; index += 1) sound(editor.raise(markAt(context, index)));
+  if (!editor.changed && value !== undefined) return false;
+  editor.markStale();
+  putComputed(context, context.key(1), editor.payload, value === undefined ? 0 : expireOf(value));
+  return true;
 }
 
 export const pfadd = {
@@ -53,17 +91,8 @@ export const pfadd = {
   keys: [oneKey(1, 'RW', 'insert')],
   note: 'Adds nothing to a corrupt value; Redis keeps what it had added before it noticed.',
   run(context: CommandContext): void {
-    const { request } = context;
-    const found = hyperLogLogAt(context, 1);
-    const editor = editorFor(context, found?.payload);
-    for (let index = 2; index < request.count; index += 1) {
-      sound(editor.raise(markOf(request.buffer, request.start(index), request.end(index))));
-    }
-    const updated = editor.changed || found === undefined;
-    if (updated) {
-      editor.markStale();
-      putComputed(context, context.key(1), editor.payload, found?.expire_ms ?? 0);
-    }
+    const value = context.keyspace.findString(context.slot, context.key(1));
+    const updated = addToDense(context, value) ?? addToSparse(context, value);
     context.reply.constant(updated ? Constant.one : Constant.zero);
   },
 } as const satisfies CommandSpec;

@@ -27,11 +27,11 @@ const STALE_BIT = 0x80;
 
 const MAGIC = Buffer.from('HYLL', 'latin1');
 
-/** True for bytes that begin as a HyperLogLog does; what follows a sparse header is not looked at. */
-export function isHyperLogLog(payload: Buffer): boolean {
+/** True for bytes that begin as a HyperLogLog does; only the header of a string of `length` bytes is looked at. */
+export function isHyperLogLog(payload: Buffer, length = payload.length): boolean {
   if (payload.length < HEADER_BYTES || payload.compare(MAGIC, 0, MAGIC.length, 0, MAGIC.length) !== 0) return false;
   const encoding = payload[ENCODING_AT] as number;
-  return encoding === Encoding.sparse || (encoding === Encoding.dense && payload.length === DENSE_BYTES);
+  return encoding === Encoding.sparse || (encoding === Encoding.dense && length === DENSE_BYTES);
 }
 
 export function isSparse(payload: Buffer): boolean {

@@ -163,7 +163,7 @@ describe('a HyperLogLog', () => {
   });
 });
 
-describe('dense registers', () => {
+describe('whole sets of registers', () => {
   const some = fc.uint8Array({ min: 0, max: 63, minLength: 61, maxLength: 61 });
   const all = some.map((values) => Uint8Array.from({ length: REGISTER_COUNT }, (_, at) => values[at % 61] as number));
 

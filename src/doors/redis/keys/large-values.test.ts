@@ -2,6 +2,7 @@
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { shrinkThresholds, shrunkThresholds } from '../../../base/thresholds.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { LongWork } from '../../../tablet/long-work.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
@@ -45,7 +46,11 @@ async function start() {
 }
 
 /** Each of the commands reads and writes little. */
-async function expectCheap({ client }: Awaited<ReturnType<typeof start>>, lines: string): Promise<void> {
+async function expectCheap(
+  { client }: Awaited<ReturnType<typeof start>>,
+  lines: string,
+  { read = 80_000, written = 20_000 } = {},
+): Promise<void> {
   const [gets, puts] = [vi.spyOn(LeaderTransaction.prototype, 'get'), vi.spyOn(LeaderTransaction.prototype, 'put')];
   for (const line of lines.split(/\||\n */)) {
     vi.clearAllMocks();
@@ -55,13 +60,13 @@ async function expectCheap({ client }: Awaited<ReturnType<typeof start>>, lines:
         gets.mock.results.reduce((sum, { value }) => sum + (value?.length ?? 0), 0),
         line,
       )
-      .toBeLessThan(80_000);
+      .toBeLessThan(read);
     expect
       .soft(
         puts.mock.calls.reduce((sum, [, value]) => sum + value.length, 0),
         line,
       )
-      .toBeLessThan(20_000);
+      .toBeLessThan(written);
   }
 }
 
@@ -79,6 +84,65 @@ test('a part of a large string costs what it touches', async () => {
     BITFIELD k INCRBY u8 0 1 SET u8 7000000 1|EXPIRE k 7000|SETBIT sparse 4000000000 1|COPY sparse {sparse}2`,
   );
   expect(await rig.client.line('MEMORY USAGE k')).toBeGreaterThan(MEGABYTE.length);
+});
+
+const VISITORS = Array.from({ length: 3_000 }, (_, at) => `u${at}`).join(' ');
+
+test('a changed bit or register logs one small piece, and PFCOUNT follows it', async () => {
+  const rig = await start();
+  const { client } = rig;
+  await client.last(`SET k ${MEGABYTE}|SETBIT k 0 1|PFADD h ${VISITORS}|PFADD {h}2 ${VISITORS} a b c d e f|PFADD h a`);
+  const before = await client.line('PFCOUNT h');
+  await expectCheap(rig, 'SETBIT k 80000 1|APPEND k y|PFADD h b|PFADD h c|PFADD h d', { read: 7_000, written: 2_200 });
+  expect([await client.line('PFADD h e f'), await client.line('PFADD h a f')]).toEqual([1, 0]);
+  expect(await client.line('PFCOUNT h')).toBeGreaterThan(before as number);
+  expect(await client.line('GET h')).toBe(await client.line('GET {h}2'));
+});
+
+test('PFADD marks an estimate that came with the value as out of date', async () => {
+  const { client } = await start();
+  await client.line(`PFADD h ${VISITORS}`);
+  await client.call('SETRANGE', 'h', '8', '\x07\0\0\0\0\0\0\0');
+  expect([await client.line('PFADD h u1'), await client.line('PFCOUNT h')]).toEqual([0, 7]);
+  await client.line('PFADD h a b c');
+  expect(await client.line('PFCOUNT h')).toBeGreaterThan(2_900);
+});
+
+test('a read of a part of a very long string takes one piece of it, also after SET', async () => {
+  const rig = await start();
+  const text = `${MEGABYTE.repeat(5)}end`;
+  await rig.client.line(`SET k ${text}`);
+  await expectCheap(rig, 'GETRANGE k 5 9|GETBIT k 30000000|BITCOUNT k -9 -1', { read: 2_100_000 });
+  expect([(await rig.client.line('GET k')) === text, await rig.client.line('GETRANGE k -4 -1')]).toEqual([
+    true,
+    'xend',
+  ]);
+  await rig.client.line('APPEND k s');
+  expect((await rig.client.line('GET k')) === `${text}s`).toBe(true);
+});
+
+test('below version 7 strings have the pieces of 0.6, and they keep them afterwards', async () => {
+  const { client, cluster, elements } = await start();
+  const sizes = () =>
+    elements()
+      .map(([, piece]) => piece.length)
+      .sort((a, b) => a - b);
+  cluster.upgrade = { from: ClusterVersion.v0_6, waitsFor: ['n3'] };
+  cluster.version += 1;
+  await client.last(`SET long ${MEGABYTE.repeat(5)}|SETBIT k 800000 1|SETBIT k 0 1|PFADD h ${VISITORS}|PFADD h a b c`);
+  expect(sizes()).toEqual([1_697, 8_192, 5_000_000]);
+  cluster.upgrade = undefined;
+  cluster.version += 1;
+  await client.line('SETBIT k 80000 1');
+  expect([sizes(), await client.line('BITCOUNT k')]).toEqual([[1_697, 8_192, 8_192, 5_000_000], 3]);
+});
+
+test('a string in pieces asks the disk for all of them at once', async () => {
+  const { client, cluster } = await start();
+  await client.last(`SET k ${MEGABYTE}|APPEND k y`);
+  const disk = new ColdRig(cluster);
+  disk.isCold = (key) => key[ELEMENT_PREFIX_BYTES] === 's' && !disk.asked.has(key);
+  expect([(await client.line('GET k')) === `${MEGABYTE}y`, disk.stalls]).toEqual([true, 0]);
 });
 
 test('listing keys and TTL read no large string, and SET over one leaves nothing to reclaim', async () => {

@@ -6,6 +6,7 @@
  * In the large head (payload.ts), `bytes` is the string's length, `expiring` the size of a piece, and `count` the number of
  * pieces, missing ones included.
  */
+import { threshold } from '../../../base/thresholds.ts';
 import { ElementSpace } from '../collections/element-space.ts';
 import { numberedKey, numberOfKey } from '../collections/large-value.ts';
 import { readLargeHead } from '../collections/payload.ts';
@@ -14,6 +15,8 @@ import { hasFlag, payloadStart, ValueFlag } from '../keys/value.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
 
 const EMPTY = Buffer.alloc(0);
+/** Up to so many pieces are looked up one by one, so the read cache has them. A string of more may be mostly gaps, which only a scan skips. */
+export const LOOKED_UP_PIECES = threshold('redis.lookedUpPieces', 2_048);
 
 export interface StringPlace {
   readonly keyspace: Keyspace;
@@ -45,33 +48,58 @@ export class StoredString {
   read(start = 0, end = this.length): Buffer {
     const length = Math.min(end, this.length) - start;
     if (length <= 0) return EMPTY;
-    if (this.#space !== undefined) return this.#readPieces(this.#space, start, length);
-    const from = payloadStart(this.#value) + start;
-    return this.#value.subarray(from, from + length);
+    if (this.#space === undefined) {
+      const from = payloadStart(this.#value) + start;
+      return this.#value.subarray(from, from + length);
+    }
+    const size = this.#pieceBytes;
+    const from = start % size;
+    if (from + length <= size) {
+      const piece = this.#pieceAt(Math.floor(start / size));
+      if (from + length <= piece.length) return piece.subarray(from, from + length);
+    }
+    const bytes = Buffer.allocUnsafe(length);
+    this.copyTo(bytes, start);
+    return bytes;
   }
 
   /** Fills `target` with the bytes from `start` on, and with zeros behind the end of the string. */
   copyTo(target: Buffer, start: number): void {
-    target.fill(0, this.read(start, start + target.length).copy(target));
+    const end = Math.min(start + target.length, this.length);
+    let filled = 0;
+    const take = (offset: number, piece: Buffer): void => {
+      const at = offset - start;
+      const isInside = at >= 0 && at + piece.length <= target.length;
+      const part = isInside ? piece : piece.subarray(Math.max(0, -at), target.length - at);
+      if (at > filled) target.fill(0, filled, at);
+      target.set(part, Math.max(0, at));
+      filled = Math.max(0, at) + part.length;
+    };
+    if (this.#space === undefined) take(start, this.read(start, end));
+    else if (start < end) this.#visitPieces(this.#space, start, end, take);
+    target.fill(0, filled);
   }
 
-  #readPieces(space: ElementSpace, start: number, length: number): Buffer {
+  /** Those with any of the bytes [start, end), ascending. */
+  #visitPieces(space: ElementSpace, start: number, end: number, visit: (offset: number, piece: Buffer) => void): void {
     const size = this.#pieceBytes;
     const first = Math.floor(start / size);
-    const last = Math.floor((start + length - 1) / size);
-    if (first === last) {
-      if (this.#index !== first) this.#piece = space.get(pieceKey(first)) ?? EMPTY;
-      this.#index = first;
-      const part = this.#piece.subarray(start % size, (start % size) + length);
-      return part.length === length ? part : Buffer.concat([part], length);
+    const count = Math.ceil(end / size) - first;
+    if (count > 1 && this.length > LOOKED_UP_PIECES.value * size) {
+      space.scan(pieceKey(first), pieceKey(first + count), false, (key, piece) => {
+        visit(numberOfKey(key) * size, piece);
+        return true;
+      });
+      return;
     }
-    const bytes = Buffer.alloc(length);
-    space.scan(pieceKey(first), pieceKey(last + 1), false, (key, piece) => {
-      const at = numberOfKey(key) * size - start;
-      if (at + piece.length > 0) piece.copy(bytes, Math.max(0, at), Math.max(0, -at));
-      return true;
-    });
-    return bytes;
+    if (count > 1) space.fetch(() => Array.from({ length: count }, (_, at) => pieceKey(first + at)));
+    for (let index = first; index < first + count; index += 1) visit(index * size, this.#pieceAt(index));
+  }
+
+  #pieceAt(index: number): Buffer {
+    if (this.#index !== index) this.#piece = this.#space?.get(pieceKey(index)) ?? EMPTY;
+    this.#index = index;
+    return this.#piece;
   }
 }
 
