@@ -73,6 +73,11 @@ export class HashedKey {
     return true;
   }
 
+  /** 0 behind its end. */
+  byteAt(index: number): number {
+    return index < this.length ? (this.#bytes[index] as number) : 0;
+  }
+
   isIn(ranges: RangeSet): boolean {
     return ranges.hasBytes(this.#bytes, 0, this.length);
   }

@@ -37,7 +37,7 @@ export class RangeSet {
     return at < this.#lo.length && (this.#lo[at] as ByteKey) <= key && key < (this.#hi[at] as ByteKey);
   }
 
-  /** As `has` for the key data[from, to). A flush asks this for every cached key, and a string for each would cost most of the time. */
+  /** As `has` for the key data[from, to). A string for each key would cost most of the time. */
   hasBytes(data: Uint8Array, from: number, to: number): boolean {
     let low = 0;
     let high = this.#hi.length;

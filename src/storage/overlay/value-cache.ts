@@ -1,6 +1,7 @@
 /**
  * The values of one read cache (read-cache.ts). Records are appended to blocks, and the oldest block is forgotten as a whole. A hit
  * costs two cache misses and changes nothing. A block is never written twice, so a value that was handed out stays as it is.
+ * Keys of the kinds that have been deleted by range go to other blocks than the rest, so that a flush can pass most blocks unseen.
  * A large value has a block to itself, which goes when the value does.
  *
  * A record, in words:   mark | the key (hashed-key.ts) | the value
@@ -9,6 +10,7 @@
 import { viewOf } from '../../base/view-of.ts';
 import { HashSlots, NO_SLOT, type RecordPlace } from './hash-slots.ts';
 import { HashedKey, wordsOf } from './hashed-key.ts';
+import { kindOf, RangeFilter } from './range-filter.ts';
 import type { RangeSet } from './range-set.ts';
 
 /** A value of more is large. */
@@ -40,6 +42,8 @@ export interface CacheBlock {
   readonly isLarge: boolean;
   /** In words. */
   used: number;
+  /** Of its keys (range-filter.ts). */
+  kinds: number;
 }
 
 /** What the value caches of a node hold together. */
@@ -102,7 +106,9 @@ export class ValueCache {
   /** By number. */
   #blocks: (CacheBlock | undefined)[] = [undefined];
   #freeNumbers: number[] = [];
-  #open: CacheBlock | undefined;
+  /** For keys of other kinds than `#rangedKinds`, and for those. */
+  readonly #open: (CacheBlock | undefined)[] = [undefined, undefined];
+  #rangedKinds = 0;
   #liveBytes = 0;
   /** Calls of `removeRanges` that have not ended. */
   #removals = 0;
@@ -144,8 +150,10 @@ export class ValueCache {
   add(key: HashedKey, value: Uint8Array | null): void {
     const mark = value === null ? 0 : value.length + 1;
     const size = KEY + key.recordWords + wordsOf(mark - 1);
-    const block = mark - 1 > SMALL_BYTES_MAX ? this.#largeBlock(size) : this.#blockWithRoom(size);
+    const kind = kindOf(key);
+    const block = mark - 1 > SMALL_BYTES_MAX ? this.#largeBlock(size) : this.#blockWithRoom(size, kind);
     if (block === undefined) return;
+    block.kinds |= kind;
     this.#memory.addedBytes += size * WORD_BYTES;
     const at = block.used;
     block.used += size;
@@ -173,12 +181,14 @@ export class ValueCache {
 
   /** Yields after about as much as the largest block holds. */
   *removeRanges(ranges: RangeSet): Generator<void> {
+    const filter = new RangeFilter(ranges.toArray());
+    this.#rangedKinds |= filter.kinds;
     let words = 0;
     this.#removals += 1;
     try {
       for (const block of this.#blocks.slice()) {
-        if (block === undefined || this.#blocks[block.number] !== block) continue;
-        this.#removeFrom(block, ranges);
+        if (block === undefined || this.#blocks[block.number] !== block || !filter.mayHaveKinds(block.kinds)) continue;
+        this.#removeWithin(block, ranges, filter);
         words += block.isLarge ? KEY : block.used;
         if (words <= PLACE_MASK) continue;
         words = 0;
@@ -196,7 +206,7 @@ export class ValueCache {
       this.#memory.blocks.add(block);
       return;
     }
-    if (block === this.#open) this.#open = undefined;
+    this.#close(block);
     const { words, used } = block;
     for (let at = 0; at < used && this.#removals === 0; at += recordWords(words, at)) {
       if ((words[at] as number) >= 0) this.#move(words, at);
@@ -206,16 +216,20 @@ export class ValueCache {
 
   #move(words: Int32Array, at: number): void {
     const size = recordWords(words, at);
-    const to = this.#blockWithRoom(size);
+    const kind = kindOf(walked.ofRecord(words, at + KEY));
+    const to = this.#blockWithRoom(size, kind);
     if (to === undefined) return;
+    to.kinds |= kind;
     to.words.set(words.subarray(at, at + size), to.used);
-    this.#slots.move(this.#find(walked.ofRecord(words, at + KEY)), (to.number << PLACE_BITS) | to.used);
+    this.#slots.move(this.#find(walked), (to.number << PLACE_BITS) | to.used);
     to.used += size;
     words[at] = ~(words[at] as number);
   }
 
   forget(block: CacheBlock): void {
-    this.#removeFrom(block, null);
+    const { words, used } = block;
+    for (let at = 0; at < used; at += recordWords(words, at))
+      if ((words[at] as number) >= 0) this.remove(walked.ofRecord(words, at + KEY));
     if (!block.isLarge) this.#release(block);
   }
 
@@ -243,12 +257,11 @@ export class ValueCache {
     return this.#blocks[address >> PLACE_BITS] as CacheBlock;
   }
 
-  /** The keys within `ranges`, or all. */
-  #removeFrom({ words, bytes, used }: CacheBlock, ranges: RangeSet | null): void {
+  #removeWithin({ words, bytes, used }: CacheBlock, ranges: RangeSet, filter: RangeFilter): void {
     for (let at = 0; at < used; at += recordWords(words, at)) {
-      if ((words[at] as number) < 0) continue;
+      if ((words[at] as number) < 0 || !filter.mayHave(words, at + KEY)) continue;
       const from = (at + KEY + 1) * WORD_BYTES;
-      if (ranges === null || ranges.hasBytes(bytes, from, from + (words[at + KEY] as number)))
+      if (ranges.hasBytes(bytes, from, from + (words[at + KEY] as number)))
         this.remove(walked.ofRecord(words, at + KEY));
     }
   }
@@ -260,15 +273,13 @@ export class ValueCache {
     this.#memory.heldBytes += sign * SLOT_BYTES;
   }
 
-  #blockWithRoom(words: number): CacheBlock | undefined {
-    const block = this.#open;
-    return block === undefined || block.used + words > block.words.length ? this.#openBlock(words) : block;
-  }
-
-  #openBlock(words_min: number): CacheBlock | undefined {
-    const doubled = Math.max(BLOCK_WORDS_MIN, 2 * (this.#open?.words.length ?? 0));
-    const block = this.#newBlock(Math.max(words_min, Math.min(doubled, this.#memory.blockWords_max)), false);
-    this.#open = block ?? this.#open;
+  #blockWithRoom(words: number, kind: number): CacheBlock | undefined {
+    const place = (kind & this.#rangedKinds) === 0 ? 0 : 1;
+    const open = this.#open[place];
+    if (open !== undefined && open.used + words <= open.words.length) return open;
+    const doubled = Math.max(BLOCK_WORDS_MIN, 2 * (open?.words.length ?? 0));
+    const block = this.#newBlock(Math.max(words, Math.min(doubled, this.#memory.blockWords_max)), false);
+    this.#open[place] = block ?? open;
     return block;
   }
 
@@ -288,15 +299,20 @@ export class ValueCache {
     if (number >= BLOCKS_MAX) return undefined;
     const memory = new ArrayBuffer(size * WORD_BYTES);
     const [words, bytes] = [new Int32Array(memory), Buffer.from(memory)];
-    const block = { cache: this, number, memory, words, bytes, isLarge, used: 0 };
+    const block = { cache: this, number, memory, words, bytes, isLarge, used: 0, kinds: 0 };
     this.#blocks[number] = block;
     this.#memory.blocks.add(block);
     this.#memory.heldBytes += memory.byteLength;
     return block;
   }
 
+  #close(block: CacheBlock): void {
+    const place = this.#open.indexOf(block);
+    if (place >= 0) this.#open[place] = undefined;
+  }
+
   #release(block: CacheBlock): void {
-    if (block === this.#open) this.#open = undefined;
+    this.#close(block);
     this.#blocks[block.number] = undefined;
     this.#freeNumbers.push(block.number);
     this.#memory.blocks.delete(block);
