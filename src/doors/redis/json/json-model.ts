@@ -7,41 +7,32 @@
  *   WholeFloat   a float without a fraction
  */
 import type { Budget } from './limits.ts';
-import type { Part } from './outline.ts';
 
 export type JsonNumber = number | bigint | WholeFloat;
 export type JsonObject = Map<string, JsonValue> | LazyObject;
 export type JsonArray = JsonValue[] | LazyArray;
 export type JsonValue = null | boolean | string | JsonNumber | JsonArray | JsonObject;
 
-/** Neighbouring members of a large array or object. */
-export interface Run<Members> {
-  /** Undefined for members that were added. */
-  readonly part: Part | undefined;
-  /** Undefined until they are loaded. */
-  members: Members | undefined;
-}
-
-/** A large array, of which only parts are in memory (paged-values.ts). No index may be negative. */
+/** An array of which only parts have been parsed (paged-values.ts, text-values.ts). No index may be negative. */
 export abstract class LazyArray {
-  abstract readonly runs: readonly Run<JsonValue[]>[];
   abstract readonly length: number;
   abstract at(index: number): JsonValue | undefined;
   abstract set(index: number, value: JsonValue): void;
   abstract replaceRange(start: number, end: number, values: readonly JsonValue[]): void;
   abstract removeLoaded(isRemoved: (index: number) => boolean): void;
+  abstract loadedValues(): Iterable<JsonValue>;
   abstract entries(): Iterable<[number, JsonValue]>;
   abstract [Symbol.iterator](): Iterator<JsonValue>;
 }
 
-/** The same for a large object. */
+/** The same for an object. */
 export abstract class LazyObject {
-  abstract readonly runs: readonly Run<Map<string, JsonValue>>[];
   abstract readonly size: number;
   abstract get(name: string): JsonValue | undefined;
   abstract set(name: string, value: JsonValue): void;
   abstract delete(name: string): void;
   abstract clear(): void;
+  abstract loadedValues(): Iterable<JsonValue>;
   abstract entries(): Iterable<[string, JsonValue]>;
 }
 
@@ -80,7 +71,7 @@ export function removeElements(array: JsonArray, isRemoved: (index: number) => b
 /** The members that are in memory. */
 export function loadedValues(container: JsonArray | JsonObject): Iterable<JsonValue> {
   if (Array.isArray(container) || container instanceof Map) return container.values();
-  return container.runs.flatMap(({ members }) => (members === undefined ? [] : [...members.values()]));
+  return container.loadedValues();
 }
 
 export class WholeFloat {

@@ -25,11 +25,11 @@ export function parseJson(text: string): JsonValue {
   return new JsonParser().read(text);
 }
 
-/** For a command that reads many documents. Each costs its values or its length, whichever is more. */
-export function parseJsonWithin(text: string, budget: Budget | undefined): JsonValue {
+/** For a command that reads many documents. Each costs its values or its length, whichever is more, less `paidSteps`. */
+export function parseJsonWithin(text: string, budget: Budget | undefined, paidSteps = 0): JsonValue {
   const parser = new JsonParser();
   const value = parser.read(text);
-  budget?.spend(Math.max(parser.values, text.length / CHARACTERS_PER_STEP));
+  budget?.spend(Math.max(parser.values, text.length / CHARACTERS_PER_STEP) - paidSteps);
   return value;
 }
 

@@ -98,13 +98,12 @@ class Walk {
   }
 
   #children(value: JsonValue, found: Match[]): Match[] {
-    if (isObject(value)) {
-      this.#budget.spend(1 + value.size);
+    const before = found.length;
+    if (isObject(value)) for (const [key, member] of value.entries()) found.push({ value: member, parent: value, key });
+    else if (isArray(value))
       for (const [key, member] of value.entries()) found.push({ value: member, parent: value, key });
-    } else if (isArray(value)) {
-      this.#budget.spend(1 + value.length);
-      for (let at = 0; at < value.length; at += 1) addElement(value, at, found);
-    } else this.#budget.spend(1);
+    // Not before: asking a stored text for its size would pass over it once more.
+    this.#budget.spend(1 + found.length - before);
     return found;
   }
 

@@ -11,6 +11,7 @@ import {
   WholeFloat,
 } from './json-model.ts';
 import { DOCUMENT_BYTES_MAX, DOCUMENT_DEPTH_MAX, DOCUMENT_VALUES_MAX } from './limits.ts';
+import { isInText } from './text-values.ts';
 
 /** The options of JSON.GET. */
 export interface JsonLayout {
@@ -77,6 +78,11 @@ class JsonPrinter {
 
   #container(lead: string, value: JsonArray | JsonObject, depth: number): void {
     if (depth === BOUNDS.depth) throw replyError(TOO_LONG);
+    const stored = this.#layout === COMPACT && isInText(value) ? value.members.untouched : undefined;
+    if (stored !== undefined) {
+      this.#add(lead + stored);
+      return;
+    }
     const { indent, newline, space } = this.#layout;
     const isList = isArray(value);
     if ((isList ? value.length : value.size) === 0) {

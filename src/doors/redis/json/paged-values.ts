@@ -1,6 +1,6 @@
 /** Large arrays and objects, which parse a page when one of its members is first needed. They live for one command. */
 import { threshold } from '../../../base/thresholds.ts';
-import { type JsonValue, LazyArray, LazyObject, type Run, removeElements, replaceRange } from './json-model.ts';
+import { type JsonValue, LazyArray, LazyObject, removeElements, replaceRange } from './json-model.ts';
 import { parseJsonWithin } from './json-parser.ts';
 import type { Budget } from './limits.ts';
 import { bitsOfName } from './name-filter.ts';
@@ -11,6 +11,14 @@ import type { PageStore } from './page-store.ts';
 const SEARCHES_MAX = threshold('redis.jsonNameSearches', 256);
 
 type Members = Map<string, JsonValue>;
+
+/** Neighbouring members of a large array or object. */
+interface Run<Loaded> {
+  /** Undefined for members that were added. */
+  readonly part: Part | undefined;
+  /** Undefined until they are loaded. */
+  members: Loaded | undefined;
+}
 
 interface Source {
   readonly store: PageStore;
@@ -27,7 +35,11 @@ function sizeOf({ part, members }: Run<JsonValue[] | Members>): number {
   return part !== undefined && isPage(part) ? part[1] : 1;
 }
 
-class PagedArray extends LazyArray {
+function loadedIn(runs: readonly Run<JsonValue[] | Members>[]): JsonValue[] {
+  return runs.flatMap(({ members }) => (members === undefined ? [] : [...members.values()]));
+}
+
+export class PagedArray extends LazyArray {
   runs: Run<JsonValue[]>[] = [];
   length = 0;
   readonly #source: Source;
@@ -105,6 +117,10 @@ class PagedArray extends LazyArray {
     this.#setRuns(this.runs);
   }
 
+  loadedValues(): JsonValue[] {
+    return loadedIn(this.runs);
+  }
+
   *entries(): Generator<[number, JsonValue]> {
     let index = 0;
     for (const run of this.runs) for (const element of this.#load(run)) yield [index++, element];
@@ -115,7 +131,7 @@ class PagedArray extends LazyArray {
   }
 }
 
-class PagedObject extends LazyObject {
+export class PagedObject extends LazyObject {
   runs: Run<Members>[];
   size: number;
   readonly #source: Source;
@@ -186,6 +202,10 @@ class PagedObject extends LazyObject {
     this.runs = [];
     this.size = 0;
     this.#homes.clear();
+  }
+
+  loadedValues(): JsonValue[] {
+    return loadedIn(this.runs);
   }
 
   *entries(): Generator<[string, JsonValue]> {

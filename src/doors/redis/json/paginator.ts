@@ -4,12 +4,14 @@
  */
 import { threshold } from '../../../base/thresholds.ts';
 import { replyError } from '../protocol/errors.ts';
-import { type JsonValue, LazyArray, LazyObject } from './json-model.ts';
+import { isArray, type JsonArray, type JsonObject, type JsonValue } from './json-model.ts';
 import { parseJson } from './json-parser.ts';
 import { printScalar } from './json-printer.ts';
 import { DOCUMENT_BYTES_MAX, DOCUMENT_DEPTH_MAX, DOCUMENT_VALUES_MAX, LimitText } from './limits.ts';
 import { isPage, joinPages, labelOf, type Outline, type Page, type Part, totalsOf } from './outline.ts';
 import type { NewPage, PageStore } from './page-store.ts';
+import { PagedArray, PagedObject } from './paged-values.ts';
+import { isInText, type TextArray, type TextObject } from './text-values.ts';
 
 const PAGE_BYTES = threshold('redis.jsonPageBytes', 4_096, 4);
 /** An array or object of up to so many pages stays inside a page of its parent. */
@@ -46,6 +48,11 @@ export class Paginator {
 
   /** The whole text, or undefined when the document has gone to the store. Throws a ReplyError beyond the limits. */
   print(root: JsonValue): Buffer | undefined {
+    const spliced = isInText(root) ? new Paginator(this.#store).#spliced(root) : undefined;
+    if (spliced !== undefined) {
+      this.length = spliced.length;
+      return spliced;
+    }
     const placed = this.#place(root, 0);
     if (typeof placed === 'string') {
       const text = Buffer.from(placed);
@@ -59,6 +66,41 @@ export class Paginator {
     return undefined;
   }
 
+  /** The stored text with what has been opened printed anew. Undefined when it may need pages, for which every value has to be counted. */
+  #spliced(root: TextArray | TextObject): Buffer | undefined {
+    const parts: Buffer[] = [];
+    if (!this.#splice(root, 0, parts)) return undefined;
+    const text = Buffer.concat(parts);
+    return text.length <= WHOLE_PAGES * PAGE_BYTES.value ? text : undefined;
+  }
+
+  #splice(container: TextArray | TextObject, depth: number, parts: Buffer[]): boolean {
+    let printed = isArray(container) ? '[' : '{';
+    let comma = '';
+    for (const stretch of container.members.stretches()) {
+      printed += comma;
+      comma = ',';
+      if (Buffer.isBuffer(stretch)) {
+        parts.push(Buffer.from(printed), stretch);
+        printed = '';
+        continue;
+      }
+      const value = stretch.value as JsonValue;
+      printed += labelOf(stretch.name);
+      if (isInText(value)) {
+        parts.push(Buffer.from(printed));
+        printed = '';
+        if (!this.#splice(value, depth + 1, parts)) return false;
+        continue;
+      }
+      const placed = this.#place(value, depth + 1);
+      if (typeof placed !== 'string' || this.length > WHOLE_PAGES * PAGE_BYTES.value) return false;
+      printed += placed;
+    }
+    parts.push(Buffer.from(printed + (isArray(container) ? ']' : '}')));
+    return true;
+  }
+
   #place(value: JsonValue, depth: number): string | Outline {
     this.#values += 1;
     // A value that is shared by many places can be far larger in print than in memory.
@@ -69,16 +111,16 @@ export class Paginator {
       return scalar;
     }
     if (depth === DOCUMENT_DEPTH_MAX) throw replyError(LimitText.depth);
-    if (value instanceof LazyArray || value instanceof LazyObject) return this.#placeRuns(value, depth);
-    const ends = Array.isArray(value) ? '[]' : '{}';
-    const printed = this.#printMembers(value as Plain, depth);
+    if (value instanceof PagedArray || value instanceof PagedObject) return this.#placeRuns(value, depth);
+    const ends = isArray(value) ? '[]' : '{}';
+    const printed = this.#printMembers(plainOf(value as JsonArray | JsonObject), depth);
     if (printed.hasOutline || printed.length > INLINE_PAGES * PAGE_BYTES.value)
       return { ends, parts: this.#cut(printed) };
     return ends.charAt(0) + printed.items.join(',') + ends.charAt(1);
   }
 
-  #placeRuns(container: LazyArray | LazyObject, depth: number): string | Outline {
-    const ends = container instanceof LazyArray ? '[]' : '{}';
+  #placeRuns(container: PagedArray | PagedObject, depth: number): string | Outline {
+    const ends = container instanceof PagedArray ? '[]' : '{}';
     const parts: Part[] = [];
     for (const { part, members } of container.runs) {
       const page = part !== undefined && isPage(part) ? part : undefined;
@@ -181,6 +223,11 @@ export class Paginator {
   #namesOf(page: Page): Iterable<string> {
     return this.#added.get(page)?.names ?? (parseJson(`{${this.#store.text(page)}}`) as Map<string, JsonValue>).keys();
   }
+}
+
+function plainOf(container: JsonArray | JsonObject): Plain {
+  if (Array.isArray(container) || container instanceof Map) return container;
+  return isArray(container) ? [...container] : new Map(container.entries());
 }
 
 function checkLimits(bytes: number, values: number): void {

@@ -8,12 +8,12 @@ import { collectionIdOf } from '../collections/payload.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { hasFlag, headerBytes, payloadStart, ValueFlag, ValueType } from '../keys/value.ts';
 import type { JsonValue } from './json-model.ts';
-import { parseJsonWithin } from './json-parser.ts';
 import type { Budget } from './limits.ts';
 import { totalsOf } from './outline.ts';
 import { PageStore } from './page-store.ts';
 import { openOutline } from './paged-values.ts';
 import { Paginator } from './paginator.ts';
+import { openText } from './text-values.ts';
 
 /** An outline has about one value for so many characters. */
 const OUTLINE_CHARACTERS_PER_STEP = 4;
@@ -44,7 +44,7 @@ export class StoredText {
   /** Valid until the next `set`. A command that reads many documents gives a `budget`, which pays for what is parsed. */
   root(budget?: Budget): JsonValue {
     const content = this.#content;
-    if (!(content instanceof PageStore)) return parseJsonWithin(content.toString(), budget);
+    if (!(content instanceof PageStore)) return openText(content, budget);
     budget?.spend(content.outlineLength / OUTLINE_CHARACTERS_PER_STEP);
     return openOutline(content.outline, { store: content, budget });
   }
