@@ -1,6 +1,7 @@
 /** PFADD, PFCOUNT, PFMERGE: how many different elements there were, to about 0.8 %, in at most 12 KB. */
 
 import type { CommandContext } from '../execution/context.ts';
+import { rememberCount, rememberedCount } from '../hyperloglog/count-memory.ts';
 import {
   cachedEstimate,
   DENSE_BYTES,
@@ -97,6 +98,26 @@ export const pfadd = {
   },
 } as const satisfies CommandSpec;
 
+function countOne(context: CommandContext): void {
+  const { keyspace, reply, slot } = context;
+  const key = context.key(1);
+  const value = keyspace.findString(slot, key);
+  const known = value === undefined ? 0 : rememberedCount(context, key, value);
+  if (known !== undefined) {
+    reply.integer(known);
+    return;
+  }
+  const payload = payloadOf(context, value as Buffer);
+  const cached = cachedEstimate(payload);
+  if (cached !== undefined) {
+    reply.bigInteger(BigInt.asIntN(64, cached));
+    return;
+  }
+  const count = sound(countOf(payload));
+  rememberCount(context, key, value as Buffer, count);
+  reply.integer(count);
+}
+
 export const pfcount = {
   name: 'PFCOUNT',
   group: 'hyperloglog',
@@ -111,10 +132,7 @@ export const pfcount = {
   run(context: CommandContext): void {
     const { reply, request } = context;
     if (request.count === 2) {
-      const found = hyperLogLogAt(context, 1);
-      const cached = found === undefined ? 0n : cachedEstimate(found.payload);
-      if (cached !== undefined) reply.bigInteger(BigInt.asIntN(64, cached));
-      else if (found !== undefined) reply.integer(sound(countOf(found.payload)));
+      countOne(context);
       return;
     }
     const registers = new Uint8Array(REGISTER_COUNT);

@@ -1,43 +1,41 @@
 /**
- * The HyperLogLogs that were counted last, each as a copy with its estimate. Redis stores the estimate in the value, which a read cannot
- * do here. Comparing 12 KB takes a fiftieth of the time of counting them, and what is found by its bytes needs no invalidation.
+ * The estimates that a leader has worked out, each until the next write of its key. Redis stores the estimate in the value, which a read
+ * cannot do here.
+ *
+ * An estimate is true for one stamp of its key (value.ts) in one `Transaction.lineage`. It is kept only if that stamp is older than the
+ * transaction's own: then no later write has the same one, neither in this transaction nor after a restore from another history.
  */
-import { crc32 } from 'node:zlib';
-import { DENSE_BYTES, HEADER_BYTES } from './format.ts';
+import type { Keyspace } from '../keys/keyspace.ts';
+import { stampOf, ValueType } from '../keys/value.ts';
+import type { StringPlace } from '../strings/stored-string.ts';
 
-/** At most 1.5 MB. */
-const SETS = 64;
-const WAYS = 2;
-/** The set is chosen by the first registers. Most additions leave those alone, so a new state tends to meet its old one. */
-const SAMPLE_BYTES = 96;
+/** Of a door: about 2 MB with usual names. */
+const KEYS_MAX = 10_000;
+const KEY_BYTES_MAX = 256;
 
 interface Counted {
-  readonly bytes: Buffer;
-  readonly length: number;
+  readonly lineage: object;
+  readonly stamp: string;
   readonly count: number;
 }
 
-export class CountMemory {
-  /** In each, the one that was used last comes first. */
-  readonly #sets: Counted[][] = Array.from({ length: SETS }, () => []);
+const byDoor = new WeakMap<Keyspace, Map<string, Counted>>();
 
-  get(payload: Buffer): number | undefined {
-    const set = this.#setOf(payload);
-    const counted = set.find(
-      ({ bytes, length }) => length === payload.length && payload.compare(bytes, 0, length) === 0,
-    );
-    if (counted !== undefined && counted !== set[0]) set.reverse();
-    return counted?.count;
-  }
+const nameOf = (slot: number, key: string): string => String.fromCharCode(slot) + key;
 
-  add(payload: Buffer, count: number): void {
-    if (payload.length > DENSE_BYTES) return;
-    const set = this.#setOf(payload);
-    const bytes = (set.length === WAYS ? set.pop()?.bytes : undefined) ?? Buffer.allocUnsafeSlow(DENSE_BYTES);
-    set.unshift({ bytes, length: payload.copy(bytes), count });
-  }
+/** `value` is the key's metadata. */
+export function rememberedCount({ keyspace, slot }: StringPlace, key: string, value: Buffer): number | undefined {
+  const counted = byDoor.get(keyspace)?.get(nameOf(slot, key));
+  const isTrue = counted?.lineage === keyspace.transaction.lineage && counted?.stamp === stampOf(value);
+  return isTrue ? counted.count : undefined;
+}
 
-  #setOf(payload: Buffer): Counted[] {
-    return this.#sets[crc32(payload.subarray(HEADER_BYTES, HEADER_BYTES + SAMPLE_BYTES)) % SETS] as Counted[];
-  }
+export function rememberCount({ keyspace, slot }: StringPlace, key: string, value: Buffer, count: number): void {
+  const { lineage } = keyspace.transaction;
+  const stamp = stampOf(value);
+  const ownStamp = stampOf(keyspace.newValue(ValueType.string, 0, 0, 0));
+  if (lineage === undefined || stamp >= ownStamp || key.length > KEY_BYTES_MAX) return;
+  const counts = byDoor.getOrInsertComputed(keyspace, () => new Map());
+  if (counts.size === KEYS_MAX) counts.clear();
+  counts.set(nameOf(slot, key), { lineage, stamp, count });
 }

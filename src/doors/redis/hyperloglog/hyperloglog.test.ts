@@ -1,6 +1,5 @@
 import * as fc from 'fast-check';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { CountMemory } from './count-memory.ts';
+import { describe, expect, test } from 'vitest';
 import { estimate, newHistogram } from './estimate.ts';
 import {
   denseRegister,
@@ -182,15 +181,5 @@ describe('whole sets of registers', () => {
       }),
       { numRuns: 30 },
     );
-  });
-
-  test('are counted again only when one has changed', () => {
-    const countings = vi.spyOn(CountMemory.prototype, 'add');
-    onTestFinished(() => countings.mockRestore());
-    const payload = emptyDense(emptySparse());
-    setDenseRegister(payload, 7_000, 9);
-    expect([countOf(payload), countOf(Buffer.from(payload)), countings.mock.calls.length]).toEqual([1, 1, 1]);
-    setDenseRegister(payload, REGISTER_COUNT - 1, 1);
-    expect([countOf(payload), countings.mock.calls.length]).toEqual([2, 2]);
   });
 });

@@ -1,5 +1,4 @@
 /** Working on HyperLogLogs: adding, merging, counting, turning dense. Callers have checked `isHyperLogLog`. */
-import { CountMemory } from './count-memory.ts';
 import { estimate, newHistogram } from './estimate.ts';
 import {
   denseRegister,
@@ -100,18 +99,8 @@ export function raisedTo(target: Buffer, registers: Uint8Array, sparseBytes_max:
   return editor.payload;
 }
 
-const counted = new CountMemory();
-
 /** The estimate for a HyperLogLog. */
 export function countOf(payload: Buffer): number | Corrupt {
-  const known = counted.get(payload);
-  if (known !== undefined) return known;
-  const count = countAnew(payload);
-  if (count !== CORRUPT) counted.add(payload, count);
-  return count;
-}
-
-function countAnew(payload: Buffer): number | Corrupt {
   if (!isSparse(payload)) return countOfRegisters(unpackDense(payload));
   const histogram = newHistogram();
   const isWhole = visitRuns(payload, (_, { length, value }) => {

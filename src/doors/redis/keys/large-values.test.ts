@@ -99,6 +99,17 @@ test('a changed bit or register logs one small piece, and PFCOUNT follows it', a
   expect(await client.line('GET h')).toBe(await client.line('GET {h}2'));
 });
 
+test('PFCOUNT reads the registers again only after a write, also within a transaction', async () => {
+  const rig = await start();
+  const { client } = rig;
+  await client.last(`PFADD h ${VISITORS}|PFADD h a b c|PFCOUNT h`);
+  await expectCheap(rig, 'PFCOUNT h', { read: 100 });
+  await client.last('PFADD s a|PFCOUNT s');
+  const counts = await client.last('MULTI|PFCOUNT s|PFADD s b|PFCOUNT s|PFADD s c|PFCOUNT s|PFADD s d|EXEC');
+  expect([counts, await client.line('PFCOUNT s')]).toEqual([[1, 1, 2, 1, 3, 1], 4]);
+  expect(await client.last('SET s text|PFCOUNT s')).toMatch(/^-WRONGTYPE/);
+});
+
 test('PFADD marks an estimate that came with the value as out of date', async () => {
   const { client } = await start();
   await client.line(`PFADD h ${VISITORS}`);
