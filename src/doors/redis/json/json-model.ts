@@ -46,10 +46,11 @@ export function isObject(value: JsonValue | undefined): value is JsonObject {
 
 /** Puts `values`, which may be too many for the arguments of a call, in the place of the elements [start, end). */
 export function replaceRange(array: JsonArray, start: number, end: number, values: readonly JsonValue[] = []): void {
-  if (array instanceof LazyArray) {
-    array.replaceRange(start, end, values);
-    return;
-  }
+  if (array instanceof LazyArray) array.replaceRange(start, end, values);
+  else replaceItems(array, start, end, values);
+}
+
+export function replaceItems<Item>(array: Item[], start: number, end: number, values: readonly Item[]): void {
   array.splice(start, end - start);
   if (values.length === 0) return;
   const tail = array.splice(start);

@@ -90,6 +90,18 @@ test('a path parses only what it asks for, and a change prints only that', () =>
   expect(text?.toString()).toBe(JSON.stringify({ items, name: 'a', count: 1 }));
 });
 
+test('an object keeps its order through more changes than it searches its text for', () => {
+  const members = (count: number, value: (at: number) => unknown) =>
+    JSON.stringify(Object.fromEntries(Array.from({ length: count }, (_, at) => [`n${at}`, value(at)])));
+  const text = members(60, (at) => at);
+  const patch = members(90, (at) => (at % 3 === 0 ? null : 'new'));
+  const [lazy, plain] = [open(text), new JsonDocument(parseJson(text))].map((document) => {
+    mergeAt(document, compilePath('$'), parseJson(patch));
+    return [stored(document), printJson(document.root), deleteAt(document, compilePath('$.*')), stored(document)];
+  });
+  expect(lazy).toEqual(plain);
+});
+
 test('a deep path does not pass over the text at each level', () => {
   const passes = vi.spyOn(TextMembers.prototype, 'valueOf');
   const { root } = open(`${'['.repeat(100)}${TEXT}${']'.repeat(100)}`);

@@ -1,6 +1,6 @@
 /** Arrays and objects of a document that is one text, which parse only what is asked of them (text-members.ts). They live for one command. */
 import { threshold } from '../../../base/thresholds.ts';
-import { type JsonValue, LazyArray, LazyObject } from './json-model.ts';
+import { type JsonValue, LazyArray, LazyObject, replaceItems } from './json-model.ts';
 import { parseJsonWithin } from './json-parser.ts';
 import { type Budget, CHARACTERS_PER_STEP } from './limits.ts';
 import { labelOf } from './outline.ts';
@@ -74,9 +74,8 @@ export class TextArray extends LazyArray {
   }
 
   replaceRange(start: number, end: number, values: readonly JsonValue[]): void {
-    const all = this.members.all();
     const added = values.map((value) => addedMember(undefined, value));
-    this.members.found = all.slice(0, start).concat(added, all.slice(Math.max(start, end)));
+    replaceItems(this.members.all(), start, end, added);
   }
 
   removeLoaded(isRemoved: (index: number) => boolean): void {
@@ -101,44 +100,45 @@ export class TextArray extends LazyArray {
 }
 
 export class TextObject extends LazyObject {
-  readonly members: TextMembers;
+  readonly #members: TextMembers;
+  /** After many searches. From then on members are added and removed here, since each removal from a list would move the rest. */
   #byName: Map<string, Member> | undefined;
   #searches = 0;
 
   constructor(members: TextMembers) {
     super();
-    this.members = members;
+    this.#members = members;
+  }
+
+  get members(): TextMembers {
+    if (this.#byName !== undefined) this.#members.found = [...this.#byName.values()];
+    return this.#members;
   }
 
   get size(): number {
-    return this.members.all().length;
+    return this.#byName?.size ?? this.#members.all().length;
   }
 
   get(name: string): JsonValue | undefined {
     const member = this.#find(name);
-    return member && this.members.valueOf(member);
+    return member && this.#members.valueOf(member);
   }
 
   set(name: string, value: JsonValue): void {
-    let member = this.#find(name);
-    if (member === undefined) {
-      member = addedMember(name, value);
-      this.members.all().push(member);
-      this.#byName?.set(name, member);
-    }
-    member.value = value;
+    const member = this.#find(name);
+    if (member !== undefined) member.value = value;
+    else if (this.#byName !== undefined) this.#byName.set(name, addedMember(name, value));
+    else this.#members.all().push(addedMember(name, value));
   }
 
   delete(name: string): void {
     const member = this.#find(name);
-    if (member === undefined) return;
-    const all = this.members.all();
-    all.splice(all.indexOf(member), 1);
-    this.#byName?.delete(name);
+    if (this.#byName !== undefined) this.#byName.delete(name);
+    else if (member !== undefined) this.#members.found = this.#members.all().filter((each) => each !== member);
   }
 
   clear(): void {
-    this.members.all().length = 0;
+    this.#members.all().length = 0;
     this.#byName?.clear();
   }
 
@@ -153,13 +153,13 @@ export class TextObject extends LazyObject {
   #find(name: string): Member | undefined {
     this.#searches += 1;
     if (this.#searches <= SEARCHES_MAX.value) return this.#search(name);
-    this.#byName ??= new Map(this.members.openAll().map((member) => [member.name as string, member]));
+    this.#byName ??= new Map(this.#members.openAll().map((member) => [member.name as string, member]));
     return this.#byName.get(name);
   }
 
   /** Names are stored as `labelOf` prints them, so they are compared as bytes. */
   #search(name: string): Member | undefined {
-    const { members } = this;
+    const members = this.#members;
     const label = Buffer.from(labelOf(name));
     for (let index = 0; ; index += 1) {
       const member = members.at(index);
