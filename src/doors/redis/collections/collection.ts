@@ -38,6 +38,8 @@ export interface CollectionContext {
 
 /** Tidying walks over the whole collection, which is not worth it for less than this part. */
 const DEFERRED_PART_MIN = 1 / 512;
+/** The usual size of the page that a random element lies in. */
+const CHANGED_PAGE_BYTES = 768;
 /** To read so many bytes costs as much as to visit an element. */
 const VISIT_BYTES = 1_024;
 
@@ -106,6 +108,17 @@ export abstract class Collection {
   /** Sum of the elements' bytes, roughly what they take on disk. */
   get bytes(): number {
     return this.large === undefined ? this.packed.bytes : this.large.bytes;
+  }
+
+  /** Counts what removing or writing so many elements logs, in each of so many orders. Throws if a command may not hold that. */
+  willChange(count: number, orders = 1): void {
+    const { bytes, large } = this;
+    const pages = large === undefined ? 0 : Math.min(count, large.layout.pages);
+    const total = large?.count ?? this.packed.count;
+    this.keyspace.written.write(
+      orders * count,
+      (bytes * count) / Math.max(1, total) + orders * pages * CHANGED_PAGE_BYTES,
+    );
   }
 
   protected isPast(count: number, bytes: number): boolean {

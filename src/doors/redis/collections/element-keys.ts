@@ -37,7 +37,7 @@ export const TIDY_CURSOR = 'c';
 
 const MEMBER_BYTES_MAX = 1_700;
 const DIGEST_BYTES = 32;
-const STAND_IN_BYTES = MEMBER_BYTES_MAX + 1;
+export const STAND_IN_BYTES = MEMBER_BYTES_MAX + 1;
 /** So many first bytes of a member are in its key in any case. */
 export const KEPT_BYTES = STAND_IN_BYTES - DIGEST_BYTES;
 export const HASH_BYTES = 6;

@@ -14,10 +14,9 @@
  */
 import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import { hashBytes, hashOfSuffix, Order, OrderEnd, wordBytes } from './element-keys.ts';
+import { HASH_RANGE, hashBytes, hashOfSuffix, Order, OrderEnd, wordBytes } from './element-keys.ts';
 import type { ElementSpace, ElementVisitor } from './element-space.ts';
 import {
-  byKey,
   type Entry,
   entriesIn,
   entryAt,
@@ -39,6 +38,9 @@ const PAGE_BYTES_MAX = threshold('redis.fullMemberPageBytes', 4_096, 64);
 const PAGED_ENTRY_BYTES_MAX = threshold('redis.pagedMemberBytes', 192, 24);
 const CONVERTED_MEMBERS = threshold('redis.convertedMembers', 64);
 const CONVERTED_BYTES_MAX = 256 * 1_024;
+/** What a step of a scan holds, whatever its COUNT, and what a member takes of that beside its bytes. */
+const STEP_BYTES_MAX = 4 * 1_048_576;
+const HELD_ENTRY_BYTES = 160;
 const RESIZES_MAX = 2;
 /** The mean size of a range in which the store counts single members. */
 const COUNTED_SINGLES = 32;
@@ -123,37 +125,38 @@ export class MemberPages {
     return goesOn;
   }
 
-  #visitSingles(from: string, visit: ElementVisitor): void {
+  #visitSingles(from: string, visit: ElementVisitor, end: string = OrderEnd.member): void {
     if (this.#layout.singles > 0)
-      this.#space.scan(Order.member + from, OrderEnd.member, false, (key, data) => visit(key.slice(1), data));
+      this.#space.scan(Order.member + from, end, false, (key, data) => visit(key.slice(1), data));
   }
 
   /**
-   * A step of HSCAN, SSCAN or ZSCAN: at least `count` members from a hash on, and all that have the hash of the last, since a cursor cannot
-   * tell them apart. Returns the hash to go on at; 0 at the end. The visitor may write.
+   * A step of HSCAN, SSCAN or ZSCAN: `count` members from a hash on, or STEP_BYTES_MAX of them, and all that have the hash of the last, since
+   * a cursor cannot tell them apart. Each kind of member has that limit. Returns the hash to go on at; 0 at the end. The visitor may write.
    */
   scanFrom(hash: number, count: number, visit: (key: string, data: Buffer) => void): number {
     const entries: Entry[] = [];
+    let end = HASH_RANGE;
     const collect = (): ElementVisitor => {
-      let [seen, last] = [0, -1];
+      let [seen, bytes, last] = [0, 0, -1];
       return (key, data) => {
         const its = hashOfSuffix(key);
-        // One past the step tells where the next begins.
-        const isPast = seen++ >= count && its !== last;
+        if ((seen >= count || bytes >= STEP_BYTES_MAX) && its !== last) end = its;
+        seen += 1;
+        bytes += HELD_ENTRY_BYTES + key.length + data.length;
         last = its;
-        return entries.push({ key, data }) > 0 && !isPast;
+        return its < end && entries.push({ key, data }) > 0;
       };
     };
     this.#visitPaged(hashBytes(hash), collect());
-    this.#visitSingles(hashBytes(hash), collect());
-    let last = -1;
-    for (const [index, { key, data }] of entries.sort(byKey).entries()) {
-      const its = hashOfSuffix(key);
-      if (index >= count && its !== last) return its;
-      last = its;
-      visit(key, data);
-    }
-    return 0;
+    // Single members may be few, large and far ahead, behind those that a conversion has deleted.
+    this.#visitSingles(
+      hashBytes(hash),
+      collect(),
+      end === HASH_RANGE ? OrderEnd.member : Order.member + hashBytes(end),
+    );
+    for (const { key, data } of entries) if (hashOfSuffix(key) < end) visit(key, data);
+    return end % HASH_RANGE;
   }
 
   /** Some member, each as likely as any other. There has to be one. */

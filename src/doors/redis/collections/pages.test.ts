@@ -3,7 +3,7 @@ import { Prng } from '../../../base/prng.ts';
 import { shrinkThresholds } from '../../../base/thresholds.ts';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { copyElements } from './copy.ts';
-import { hashOfSuffix, memberSuffix, wordBytes } from './element-keys.ts';
+import { hashOfSuffix, isStandIn, memberSuffix, SCORE_BYTES, wordBytes } from './element-keys.ts';
 import { ElementSpace } from './element-space.ts';
 import { entriesIn } from './entry-page.ts';
 import { bucketAt, bucketOf, PREFIX_RANGE, prefixOf } from './hash-buckets.ts';
@@ -60,8 +60,11 @@ function checkEntries(rig: CollectionRig, isSorted: boolean): void {
   else {
     const separators = head.levels === 0 ? [''] : entries('i\x01').map(([key]) => key.slice(1));
     expect(entries('q').filter(([separator]) => !separators.includes(separator))).toEqual([]);
-    expect(entries('q').flatMap(([, page]) => entriesIn(page)).length + entries('s').length).toBe(head.count);
-    if (layout.scoreCursor === undefined) expect(entries('s')).toEqual([]);
+    const inPages = entries('q').flatMap(([, page]) => entriesIn(page).map(({ key }) => key));
+    const single = entries('s').map(([key]) => key);
+    expect(new Set([...inPages, ...single]).size).toBe(head.count);
+    if (layout.scoreCursor === undefined)
+      expect(single).toEqual(inPages.filter((key) => isStandIn(key.slice(SCORE_BYTES))));
   }
 }
 

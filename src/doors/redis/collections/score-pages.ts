@@ -4,15 +4,18 @@
  *
  *   'q' | separator  ->  a page (entry-page.ts); an empty one is not stored
  *
+ * The data of a stand-in has the whole member, and would be logged with each change of a neighbour. It stays a single entry, and its page has only its key.
+ *
  * Invariants:
  *  1. A page has the entries of its block, as many as the tree says. It is within the limits, or has one entry.
  *  2. While a sorted set of version 6 is being converted, a block without a page still has single entries (single-scores.ts), and one with a
- *     page has none. A block is converted when it is written, or by `convertSome`.
+ *     page has only those of stand-ins. A block is converted when it is written, or by `convertSome`.
  */
 import { assert } from '../../../base/assert.ts';
+import { unpooled } from '../../../base/slab.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { type Block, CountedTree, type Counter, shortestBetween } from './counted-tree.ts';
-import { Order, OrderEnd } from './element-keys.ts';
+import { Order, OrderEnd, SCORE_BYTES, STAND_IN_BYTES } from './element-keys.ts';
 import type { ElementSpace, ElementVisitor } from './element-space.ts';
 import {
   type Entry,
@@ -48,48 +51,57 @@ export class ScorePages extends CountedTree implements ScoreOrder {
   // ---- reading
 
   has(key: string): boolean {
-    return seek(this.#read(this.blockOf(key)), key).data !== undefined;
+    const page = this.#stored(this.blockOf(key));
+    return (page === undefined ? this.space.get(Order.score + key) : seek(page, key).data) !== undefined;
   }
 
   rankOf(key: string): number {
     const block = this.blockOf(key);
-    return block.rank + seek(this.#read(block), key).index;
+    const page = this.#stored(block);
+    if (page !== undefined) return block.rank + seek(page, key).index;
+    return block.rank + this.space.count(Order.score + block.separator, Order.score + key);
   }
 
   visitFrom(rank: number, reverse: boolean, visit: ElementVisitor): void {
+    const withData: ElementVisitor = (key, data) =>
+      visit(key, hasStandIn(key) ? (this.space.get(Order.score + key) as Buffer) : data);
     for (let next = rank; next >= 0 && next < this.count;) {
       const block = this.blockAt(next);
-      if (!visitPage(this.#read(block), next - block.rank, reverse, visit)) return;
+      const page = this.#stored(block);
+      const first = next - block.rank;
+      if (
+        !(page === undefined
+          ? this.#visitSingles(block, first, reverse, visit)
+          : visitPage(page, first, reverse, withData))
+      )
+        return;
       next = reverse ? block.rank - 1 : block.rank + block.count;
     }
   }
 
-  #read(block: Block): Buffer {
-    return this.#stored(block) ?? pageOf(this.#singlesOf(block));
+  /** As `visitPage`, for a block that is not converted yet. */
+  #visitSingles({ separator, end, count }: Block, first: number, reverse: boolean, visit: ElementVisitor): boolean {
+    const [lo, hi] = [Order.score + separator, end === undefined ? OrderEnd.score : Order.score + end];
+    const from = first === 0 && !reverse ? lo : (this.space.keyAt(lo, hi, first) as string);
+    let left = reverse ? first + 1 : count - first;
+    let goesOn = true;
+    this.space.scan(reverse ? lo : from, reverse ? `${from}\0` : hi, reverse, (key, data) => {
+      goesOn = visit(key.slice(1), data);
+      return goesOn && --left > 0;
+    });
+    assert(!goesOn || left === 0, 'counters are true');
+    return goesOn;
   }
 
   /** Undefined for a block that is not converted yet. */
   #stored({ separator, count }: Block): Buffer | undefined {
     if (separator === this.#separator) return this.#page;
     const page = count === 0 ? NO_BYTES : this.space.get(Order.scorePage + separator);
+    assert(page !== undefined || this.#layout.scoreCursor !== undefined, 'a block with entries has its page');
     if (page === undefined) return undefined;
     this.#separator = separator;
     this.#page = page;
     return page;
-  }
-
-  #singlesOf({ separator, end, count }: Block): Entry[] {
-    assert(this.#layout.scoreCursor !== undefined, 'a block with entries has its page');
-    const entries: Entry[] = [];
-    const hi = end === undefined ? OrderEnd.score : Order.score + end;
-    this.space.scan(
-      Order.score + separator,
-      hi,
-      false,
-      (key, data) => entries.push({ key: key.slice(1), data }) < count,
-    );
-    assert(entries.length === count, 'counters are true');
-    return entries;
   }
 
   // ---- changing
@@ -120,12 +132,20 @@ export class ScorePages extends CountedTree implements ScoreOrder {
   #put(block: Block, entry: Entry): Buffer {
     const spot = seek(this.#own(block), entry.key);
     assert(spot.data === undefined, 'an entry that is inserted is new');
-    return this.#write(block.separator, spliced(spot, entry));
+    return this.#write(block.separator, spliced(spot, this.#forPage(entry)));
+  }
+
+  /** Writes what its page does not hold. */
+  #forPage(entry: Entry): Entry {
+    if (!hasStandIn(entry.key)) return entry;
+    this.space.put(Order.score + entry.key, entry.data);
+    return { key: entry.key, data: NO_BYTES };
   }
 
   #take(block: Block, key: string): Buffer {
     const spot = seek(this.#own(block), key);
     assert(spot.data !== undefined, 'an entry that is removed is there');
+    if (hasStandIn(key)) this.space.delete(Order.score + key);
     return this.#write(block.separator, spliced(spot));
   }
 
@@ -141,10 +161,9 @@ export class ScorePages extends CountedTree implements ScoreOrder {
     const [low, high] = [this.blockOf(first), this.blockOf(last)];
     const lower = this.#own(low);
     const upper = low.separator === high.separator ? lower : this.#own(high);
-    if (low.separator !== high.separator) {
+    if (low.separator !== high.separator)
       this.space.deleteRange(`${Order.scorePage}${first}\0`, `${Order.scorePage}${last}\0`);
-      if (this.#layout.scoreCursor !== undefined) this.space.deleteRange(Order.score + first, Order.score + last);
-    }
+    this.space.deleteRange(Order.score + first, `${Order.score}${last}\0`);
     this.#write(
       low.separator,
       Buffer.concat([lower.subarray(0, seek(lower, first).from), upper.subarray(seek(upper, last).to)]),
@@ -152,7 +171,8 @@ export class ScorePages extends CountedTree implements ScoreOrder {
     this.cut(first, last, to - from);
   }
 
-  fill(entries: readonly Entry[]): void {
+  fill(given: readonly Entry[]): void {
+    const entries = given.map((entry) => this.#forPage(entry));
     const blocks: Counter[] = [];
     for (let from = 0, to = 0; from < entries.length; from = to) {
       for (let bytes = 0; to < entries.length; to += 1) {
@@ -173,20 +193,26 @@ export class ScorePages extends CountedTree implements ScoreOrder {
     const layout = this.#layout;
     if (layout.scoreCursor === undefined) return;
     const key = this.space.first(Order.score + layout.scoreCursor, OrderEnd.score, false)?.key.slice(1);
-    if (key !== undefined) {
-      const block = this.blockOf(key);
+    const block = key === undefined ? undefined : this.blockOf(key);
+    if (block !== undefined && this.#stored(block) === undefined) {
       this.#write(block.separator, this.#own(block));
-      this.splitIfTooLarge(key);
+      this.splitIfTooLarge(block.separator);
     }
-    layout.scoreCursor = key;
+    layout.scoreCursor = block?.end;
   }
 
-  /** As `#read`, for a caller that goes on to write or delete the page. */
+  /** The page of a block, for a caller that goes on to write or delete it. */
   #own(block: Block): Buffer {
     const stored = this.#stored(block);
     if (stored !== undefined) return stored;
-    const entries = this.#singlesOf(block);
-    for (const { key } of entries) this.space.delete(Order.score + key);
+    const entries: Entry[] = [];
+    this.#visitSingles(
+      block,
+      0,
+      false,
+      (key, data) => entries.push({ key, data: hasStandIn(key) ? NO_BYTES : data }) > 0,
+    );
+    for (const { key } of entries) if (!hasStandIn(key)) this.space.delete(Order.score + key);
     return pageOf(entries);
   }
 
@@ -210,8 +236,9 @@ export class ScorePages extends CountedTree implements ScoreOrder {
     const middle = past < 0 ? offsets.length - 1 : past;
     const [before, cut] = [offsets[middle - 1] as number, offsets[middle] as number];
     const boundary = shortestBetween(entryAt(page, before).key, entryAt(page, cut).key);
-    this.#write(boundary, page.subarray(cut));
-    this.#write(block.separator, page.subarray(0, cut));
+    // A half that is not changed again would keep a whole slab of discarded pages until its batch is sealed.
+    this.#write(boundary, unpooled(page.subarray(cut)));
+    this.#write(block.separator, unpooled(page.subarray(0, cut)));
     this.divide(block.separator, { separator: boundary, count: block.count - middle });
     if (cut > PAGE_BYTES_MAX.value) this.splitIfTooLarge(block.separator);
     if (page.length - cut > PAGE_BYTES_MAX.value) this.splitIfTooLarge(boundary);
@@ -219,7 +246,7 @@ export class ScorePages extends CountedTree implements ScoreOrder {
   }
 
   protected override isTooSmall(block: Block): boolean {
-    return this.#read(block).length < PAGE_BYTES_MAX.value * LEAST_PART;
+    return (this.#stored(block)?.length ?? PAGE_BYTES_MAX.value) < PAGE_BYTES_MAX.value * LEAST_PART;
   }
 
   protected override joining(low: Block, high: Block): void {
@@ -227,4 +254,8 @@ export class ScorePages extends CountedTree implements ScoreOrder {
     this.#write(high.separator, NO_BYTES);
     this.#write(low.separator, page);
   }
+}
+
+function hasStandIn(key: string): boolean {
+  return key.length === SCORE_BYTES + STAND_IN_BYTES;
 }

@@ -217,8 +217,7 @@ export class RedisSortedSet extends Collection {
     }
     const kept = this.count - (to - from);
     if (this.defers(large, Math.min(kept, to - from), SINGLE_DELETES_MAX.value) && cutRanks(large, from, to)) return;
-    const changed = this.isCheaperAnew(kept) ? kept : to - from;
-    this.keyspace.written.write(2 * changed, (large.bytes * changed) / large.count);
+    this.willChange(this.isCheaperAnew(kept) ? kept : to - from, 2);
     const gone: ScoredMember[] = [];
     const collect = (list: ScoredMember[]) => (member: string, score: number) => list.push({ member, score }) > 0;
     if (this.isCheaperAnew(kept)) {

@@ -195,8 +195,7 @@ function popMany(context: CommandContext, set: RedisSet, count: number): void {
     keyspace.remove(slot, set.key);
     return;
   }
-  const changed = Math.min(count, set.count - count);
-  keyspace.written.write(changed, (set.bytes * changed) / set.count);
+  set.willChange(Math.min(count, set.count - count));
   if (set.isLarge && count * 2 < set.count) {
     for (let left = count; left > 0; left -= 1) {
       const member = set.pick(drawOf(context));

@@ -96,6 +96,8 @@ export class ExpirySweep implements Sweep {
     const start_ms = clock.monotonic_ms();
     this.#effects.begin(transaction.now_ms);
     keyspace.bind(transaction);
+    // Nobody tells this keyspace when the data gets another history, in which the same stamps name other writes.
+    keyspace.indexes.clear();
     keyspace.observer = this.#effects;
     this.#hasMore = this.#removeDue(this.#slotsOf(transaction), budget);
     const { messages } = this.#effects;
