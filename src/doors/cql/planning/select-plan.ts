@@ -119,15 +119,16 @@ export class SelectPlan {
     const { index } = where;
     const predicate = where.indexPredicate(at);
     const rowsPerPartition = this.#rowsPerPartition(at);
+    const picks = this.selection.picks(at);
     const sourceOf = (partition: string | null): RowRead['source'] => {
       if (predicate !== null && index !== null) return { kind: 'index', index, predicate, partition, first, last };
       return partition === null ? { kind: 'tokens', first, last } : { kind: 'partition', partition };
     };
-    if (partitions === null) return [this.#read(sourceOf(null), values, NO_LIMIT, rowsPerPartition)];
+    if (partitions === null) return [this.#read(sourceOf(null), values, NO_LIMIT, rowsPerPartition, picks)];
     return sortedPartitions(table, partitions)
       .map((key) => partitionPlace(table, key))
       .filter(({ token }) => tokens === null || isWithin(tokens, tokenToBigInt(token)))
-      .map(({ prefix }) => this.#read(sourceOf(prefix), values, NO_LIMIT, rowsPerPartition));
+      .map(({ prefix }) => this.#read(sourceOf(prefix), values, NO_LIMIT, rowsPerPartition, picks));
   }
 
   /** The read of a plan with `isOneRow`. */
@@ -139,7 +140,13 @@ export class SelectPlan {
     return { read: this.#read({ kind: 'partition', partition: prefix }, values, limit, rowsPerPartition), slot };
   }
 
-  #read(source: RowRead['source'], { slices, filter }: WhereValues, limit: number, perPartitionLimit: number): RowRead {
+  #read(
+    source: RowRead['source'],
+    { slices, filter }: WhereValues,
+    limit: number,
+    perPartitionLimit: number,
+    picks?: RowRead['picks'],
+  ): RowRead {
     return {
       kind: 'read',
       table: this.table,
@@ -152,6 +159,7 @@ export class SelectPlan {
       limit,
       perPartitionLimit,
       after: null,
+      picks,
     };
   }
 

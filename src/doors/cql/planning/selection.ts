@@ -5,6 +5,7 @@
 import { invalidRequest } from '../errors.ts';
 import type { Call, QualifiedName, Selectable, Selector, Term } from '../language/ast.ts';
 import { printSelectable } from '../language/print-expression.ts';
+import type { ElementPick } from '../rows/commands.ts';
 import { Projection, type Wanted } from '../rows/projection.ts';
 import { columnOf } from '../schema/column-of.ts';
 import type { Column, Table } from '../schema/model.ts';
@@ -17,7 +18,7 @@ import { CallExpression, CastExpression } from '../types/expressions/calls.ts';
 import { Expression } from '../types/expressions/expression.ts';
 import { makeExpression, type SelectableOnly } from '../types/expressions/make-expression.ts';
 import { jsonName, jsonText } from '../types/text.ts';
-import { Evaluable, type Evaluation, type Receiver, UNSET } from '../types/value.ts';
+import { BoundValue, Evaluable, type Evaluation, type Receiver, UNSET } from '../types/value.ts';
 import { type Accumulator, type Aggregate, isAggregateName, makeAggregate } from './aggregates.ts';
 import type { Masker, Maskers } from './masking/masker.ts';
 import type { PrepareContext } from './prepare-context.ts';
@@ -45,6 +46,12 @@ interface AggregateCall {
   readonly argument: Evaluable | null;
 }
 
+/** A collection of which nothing is selected but the elements with these keys. */
+interface PlannedPick {
+  readonly column: Column;
+  readonly keys: Evaluable[];
+}
+
 export class Selection {
   readonly projection: Projection;
   /** The columns that the selectors look at. */
@@ -56,6 +63,7 @@ export class Selection {
   readonly #outputs: readonly Output[];
   readonly #aggregates: readonly AggregateCall[];
   readonly #isJson: boolean;
+  readonly #picks: readonly PlannedPick[];
 
   constructor(
     table: Table,
@@ -80,6 +88,7 @@ export class Selection {
     this.selected = wanted.items.map(({ column }) => column);
     for (const item of extra) wanted.place(item);
     this.projection = new Projection(wanted.items);
+    this.#picks = wanted.picks();
     this.isPlain = isPlain && wanted.items.length === this.#outputs.length;
     this.#isJson = isJson;
     const jsonColumn: ColumnSpec = { keyspace: table.keyspace, table: table.name, name: '[json]', type: Native.text };
@@ -89,6 +98,14 @@ export class Selection {
   /** Where a column that was asked for besides stands among the items. */
   placeOf(column: Column): number {
     return this.projection.wanted.findIndex((item) => item.column === column && item.what === 'value');
+  }
+
+  picks(at: Evaluation): ElementPick[] | undefined {
+    if (this.#picks.length === 0) return undefined;
+    return this.#picks.map(({ column, keys }) => ({
+      column,
+      keys: keys.map((key) => cellOf(key.evaluate(at))).filter((key) => key !== null),
+    }));
   }
 
   values(at: RowEvaluation): Cell[] {
@@ -156,12 +173,27 @@ function cellOf(value: Cell | typeof UNSET): Cell {
 /** What is read of each row, each thing once. */
 class WantedItems {
   readonly items: Wanted[] = [];
+  /** How often each column is asked for, and the keys of those times when it is for one element. */
+  readonly #uses = new Map<Column, { count: number; readonly keys: Evaluable[] }>();
 
   place(wanted: Wanted): number {
+    this.#uses.getOrInsert(wanted.column, { count: 0, keys: [] }).count += 1;
     const known = this.items.findIndex(({ column, what }) => column === wanted.column && what === wanted.what);
     if (known >= 0) return known;
     this.items.push(wanted);
     return this.items.length - 1;
+  }
+
+  /** One use of the item at `place` needs only the element with this key. */
+  narrow(place: number, key: Evaluable): void {
+    const { column } = this.items[place] as Wanted;
+    // A call may give another key for each row.
+    if (isMultiCell(column.type) && (key.isConstant || key instanceof BoundValue))
+      this.#uses.get(column)?.keys.push(key);
+  }
+
+  picks(): PlannedPick[] {
+    return [...this.#uses].flatMap(([column, { count, keys }]) => (keys.length === count ? [{ column, keys }] : []));
   }
 }
 
@@ -411,6 +443,7 @@ class OutputMaker {
     }
     const keyType = type.kind === 'map' ? type.key : type.element;
     const key = this.#context.valueFor(node.key, this.#table, `key(${operand.text})`, keyType);
+    if (node.operand.kind === 'column' && of instanceof ItemValue) this.#wanted.narrow(of.place, key);
     const value = new PartValue(type.kind === 'map' ? type.value : type.element, of, (whole, at) => {
       const wanted = key.evaluate(at);
       if (wanted === null || wanted === UNSET) return null;

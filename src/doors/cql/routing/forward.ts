@@ -6,6 +6,7 @@
  *
  * The leader waits until it has applied that schema version.
  */
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { Service, SLOT_COUNT } from '../../../cluster/view.ts';
 import { isPlannedBeforeMigration } from '../../../migrations/cql/old-key-gate.ts';
@@ -34,7 +35,7 @@ export class Forwarder {
   forward(operation: ForwardableOperation, node: NodeId): void {
     let command: Buffer;
     try {
-      command = encodeCommand(operation.command);
+      command = encodeCommand(this.#understood(operation.command));
     } catch (error) {
       operation.failByDefect(error);
       return;
@@ -45,6 +46,12 @@ export class Forwarder {
     request.writeUIntBE(schemaVersionOf(operation.command), 3, 6);
     command.copy(request, HEADER_BYTES);
     sendToLeader(operation, this.#services, node, Service.cqlRows, request);
+  }
+
+  /** A leader of 0.6 would refuse a read with picks. Without them it gives the whole collections. */
+  #understood(command: RowCommand): RowCommand {
+    if (command.kind !== 'read' || command.picks === undefined) return command;
+    return hasVersion(this.#services.router.view(), ClusterVersion.v0_7) ? command : { ...command, picks: undefined };
   }
 
   serve(): void {

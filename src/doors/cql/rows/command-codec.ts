@@ -8,6 +8,7 @@
  * A part whose batch was logged a while ago has a kind of its own, which carries its age.
  *
  * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`. With 4: the stamps that a write beats.
+ * With 7: the picks of a read.
  */
 
 import { threshold } from '../../../base/thresholds.ts';
@@ -19,6 +20,7 @@ import type {
   BatchWritePart,
   CollectionChange,
   Conditions,
+  ElementPick,
   IndexSource,
   Nearest,
   Operator,
@@ -73,6 +75,7 @@ const CHANGES = ['upsert', 'deleteRow', 'deleteSlice', 'deletePartition'] as con
 const WHATS = ['value', 'writetime', 'ttl', 'key'] as const;
 const COLLECTION_CHANGES = ['put', 'remove', 'append', 'prepend', 'setIndex', 'removeValues'] as const;
 
+const ReadFlag = { reversed: 1, staticOnly: 2, nearest: 4, picks: 8 } as const;
 const WriteFlag = { conditions: 1, leaderTime: 2, stamp: 4, beats: 8 } as const;
 const Replace = { no: 0, assignment: 1, deletion: 2 } as const;
 
@@ -188,12 +191,29 @@ function putRead(read: RowRead): void {
   if (read.slices !== null) putAll(read.slices, putSlice);
   putAll(read.filter, putPredicate);
   putProjection(read.projection);
-  writer.u8((read.reversed ? 1 : 0) | (read.staticOnly ? 2 : 0) | (read.nearest === undefined ? 0 : 4));
+  writer.u8(
+    (read.reversed ? ReadFlag.reversed : 0) |
+      (read.staticOnly ? ReadFlag.staticOnly : 0) |
+      (read.nearest === undefined ? 0 : ReadFlag.nearest) |
+      (read.picks === undefined ? 0 : ReadFlag.picks),
+  );
   writer.u32(Math.min(read.limit, LIMIT_MAX));
   writer.u32(Math.min(read.perPartitionLimit, LIMIT_MAX));
   writer.bool(read.after !== null);
   if (read.after !== null) putPosition(read.after);
   if (read.nearest !== undefined) putNearest(read.nearest);
+  if (read.picks !== undefined) putAll(read.picks, putPick);
+}
+
+function putPick({ column, keys }: ElementPick): void {
+  putColumn(column);
+  putAll(keys, putCell);
+}
+
+function takePick(reader: CommandReader, table: Table): ElementPick {
+  const column = takeColumn(reader, table);
+  if (column.type.kind !== 'map' && column.type.kind !== 'set') throw new CodecError('a picked column has no keys');
+  return { column, keys: takeAll(reader, takeBuffer) };
 }
 
 function putNearest({ column, vector, similarity, count }: Nearest): void {
@@ -223,12 +243,13 @@ function takeRead(reader: CommandReader, tables: TableSource): RowRead {
     slices,
     filter,
     projection,
-    reversed: (flags & 1) !== 0,
-    staticOnly: (flags & 2) !== 0,
+    reversed: (flags & ReadFlag.reversed) !== 0,
+    staticOnly: (flags & ReadFlag.staticOnly) !== 0,
     limit: reader.u32(),
     perPartitionLimit: reader.u32(),
     after: reader.bool() ? takePosition(reader) : null,
-    ...((flags & 4) === 0 ? {} : { nearest: takeNearest(reader, table) }),
+    ...((flags & ReadFlag.nearest) === 0 ? {} : { nearest: takeNearest(reader, table) }),
+    ...((flags & ReadFlag.picks) === 0 ? {} : { picks: takeAll(reader, (each) => takePick(each, table)) }),
   };
 }
 

@@ -42,6 +42,14 @@ export interface RowRead {
   readonly after: Position | null;
   /** Rows may be left out that are not among the nearest. Those that are given stay in the order of their keys. */
   readonly nearest?: Nearest;
+  /** Of these columns of the projection, other elements may be left out. */
+  readonly picks?: readonly ElementPick[] | undefined;
+}
+
+/** Some elements of a set or a map that is not frozen, by their keys. */
+export interface ElementPick {
+  readonly column: Column;
+  readonly keys: readonly Buffer[];
 }
 
 /** The `count` rows whose vectors in `column` are most similar to `vector`. */

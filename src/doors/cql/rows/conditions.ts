@@ -1,14 +1,15 @@
 /** IF: conditions on rows of one partition, evaluated in the transaction of the write that they guard. */
 import type { Transaction } from '../../../tablet/operation.ts';
+import type { Column } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
-import type { Conditions, RowCondition, RowMutation, RowPage } from './commands.ts';
+import type { Conditions, ElementPick, Predicate, RowCondition, RowMutation, RowPage } from './commands.ts';
 import { ROW_AREA, rowKey } from './layout.ts';
 import { loadRow, loadStatics } from './load-row.ts';
 import { PageWriter } from './page-writer.ts';
 import { holds } from './predicates.ts';
 import { collectionsAmong } from './projection.ts';
 import { isElementValue } from './row-value.ts';
-import { RowView } from './row-view.ts';
+import { NO_PICKS, RowView } from './row-view.ts';
 
 const view = new RowView();
 const page = new PageWriter();
@@ -19,17 +20,33 @@ export function unmetConditions(
   conditions: Conditions,
   mutations: readonly RowMutation[],
 ): RowPage | null {
-  const { table, partition, rows, projection } = conditions;
-  const looked = rows.flatMap(({ predicates }) => predicates.map(({ column }) => column));
-  view.begin(
-    table,
-    transaction.now_ms,
-    collectionsAmong([...projection.wanted.map(({ column }) => column), ...looked]),
-  );
+  const { rows, projection } = conditions;
+  const predicates = rows.flatMap((row) => row.predicates);
+  const looked = predicates.map(({ column }) => column);
+  begin(transaction, conditions, looked, picksOf(predicates));
+  if (rows.every((row) => isMet(transaction, row))) return null;
+  begin(transaction, conditions, [...projection.wanted.map(({ column }) => column), ...looked], NO_PICKS);
+  return currentRows(transaction, conditions, mutations);
+}
+
+function begin(
+  transaction: Transaction,
+  { table, partition }: Conditions,
+  looked: readonly Column[],
+  picks: readonly ElementPick[],
+): void {
+  view.begin(table, transaction.now_ms, collectionsAmong(looked));
+  view.picks = picks;
   view.enterPartition(partition);
   if (table.statics.length > 0) loadStatics(transaction, view);
-  for (const row of rows) if (!isMet(transaction, row)) return currentRows(transaction, conditions, mutations);
-  return null;
+}
+
+/** The maps of which the predicates ask for single entries only. */
+function picksOf(predicates: readonly Predicate[]): ElementPick[] {
+  const ofMaps = predicates.filter(({ column }) => column.type.kind === 'map');
+  return [...Map.groupBy(ofMaps, ({ column }) => column.id).values()]
+    .filter((own) => own.every(({ element }) => element !== null))
+    .map((own) => ({ column: (own[0] as Predicate).column, keys: own.map(({ element }) => element as Buffer) }));
 }
 
 function isMet(transaction: Transaction, { clustering, existence, predicates }: RowCondition): boolean {

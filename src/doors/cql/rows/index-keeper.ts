@@ -63,7 +63,7 @@ export function unchangedCollections(
 }
 
 export class IndexKeeper {
-  readonly #view = new RowView();
+  readonly #view = new RowView({ needsAllEnds: true });
 
   entriesOf(
     transaction: Transaction,

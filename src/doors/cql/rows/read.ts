@@ -9,7 +9,7 @@ import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import type { Table } from '../schema/model.ts';
+import type { Column, Table } from '../schema/model.ts';
 import type { Cell } from '../types/composite.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { PartitionSource, Position, Predicate, RowPage, RowRead, Slice, TokenSource } from './commands.ts';
@@ -45,6 +45,8 @@ const GONE_ROW_COST = 16;
 /** A vector search may load so many bytes for each of `KEYS_MAX`, and a row counts as this many more. */
 const PROBED_BYTES_PER_KEY = 1_024;
 const PROBED_ROW_BYTES = 3_072;
+/** A scan for picked elements walks through so many of a row. Beyond that it is cheaper to look them up, and to begin a new scan. */
+const WALKED_ELEMENTS_MAX = threshold('cql.read.walkedElements', 16);
 
 const view = new RowView();
 const page = new PageWriter();
@@ -53,6 +55,7 @@ const page = new PageWriter();
 export function readRows(transaction: Transaction, read: RowRead, slotFirst: number): RowPage {
   const { source, slices, table } = read;
   view.begin(table, transaction.now_ms, collectionsOf(read));
+  if (read.picks !== undefined) view.picks = read.picks.filter(({ column }) => !isFilteredBy(read, column));
   page.begin();
   if (source.kind === 'partition') {
     const clustering = onlyRow(table, slices);
@@ -67,6 +70,12 @@ function collectionsOf({ projection, filter, source }: RowRead): readonly number
   const columns = [...projection.wanted, ...filter].map(({ column }) => column);
   if (source.kind === 'index') columns.push(source.predicate.column);
   return collectionsAmong(columns);
+}
+
+function isFilteredBy({ filter, source }: RowRead, { id }: Column): boolean {
+  return (
+    filter.some(({ column }) => column.id === id) || (source.kind === 'index' && source.predicate.column.id === id)
+  );
 }
 
 /** The clustering of the one row that may be meant; null when there may be several. */
@@ -224,7 +233,7 @@ class RowReader implements StepReader, NearestReader {
       this.#heldKeys.length = 0;
       this.#heldValues.length = 0;
     } else {
-      this.#transaction.scan(lo, hi, false, this.#onForward);
+      this.#scanForward(lo, hi);
       this.#finishRow();
     }
     // Many slices without rows are work, too. A read goes on from the start of one as from a row, which must not reach into the next.
@@ -263,7 +272,7 @@ class RowReader implements StepReader, NearestReader {
       lo = afterKey + ROW_END;
     }
     while (lo < hi) {
-      this.#transaction.scan(lo, hi, false, this.#onForward);
+      this.#scanForward(lo, hi);
       if (!this.#isFull || this.#more) break;
       // The rest of the partition is not wanted: on to the next one without walking through it.
       lo = afterPrefix(view.partition);
@@ -274,12 +283,25 @@ class RowReader implements StepReader, NearestReader {
     this.#endPartition();
   }
 
+  #scanForward(first: ByteKey, hi: ByteKey): void {
+    for (let lo = first; lo < hi; lo = view.key + ROW_END) {
+      this.#transaction.scan(lo, hi, false, this.#onForward);
+      if (!this.#isInLongRow()) return;
+      this.#load(view.key);
+      this.#finishRow();
+    }
+  }
+
+  #isInLongRow(): boolean {
+    return this.#isOpen && view.picks.length > 0 && view.elements.count > WALKED_ELEMENTS_MAX.value;
+  }
+
   readonly #onForward = (key: ByteKey, value: Buffer): boolean => {
     this.looked += 1;
     if (isElementValue(value)) {
       if (this.#isOpen) view.elements.add(key, view.key.length, value);
       else if (this.#isInStatics) view.staticElements.add(key, view.partition.length + 1, value);
-      return true;
+      return !this.#isInLongRow();
     }
     this.#finishRow();
     if (!key.startsWith(view.partition) || view.partition === '') {

@@ -9,7 +9,7 @@ import { compareValues } from '../types/compare.ts';
 import { type Cell, splitFields } from '../types/composite.ts';
 import { isMultiCell, type UserDataType } from '../types/data-type.ts';
 import { hasDecimals } from '../types/decimal-scales.ts';
-import type { Stamp } from './commands.ts';
+import type { ElementPick, Stamp } from './commands.ts';
 import { clusteringValues, PART_BYTES_MAX, partitionValues, SPACE_BYTES } from './layout.ts';
 import { PageWriter } from './page-writer.ts';
 import { type Item, ItemKind, type Projection } from './projection.ts';
@@ -63,6 +63,7 @@ export class ElementList {
 }
 
 export const NO_COLUMNS: ReadonlySet<number> = new Set();
+export const NO_PICKS: readonly ElementPick[] = [];
 const NO_ELEMENTS = new ElementList();
 
 function swap<T>(list: T[], a: number, b: number): void {
@@ -87,13 +88,22 @@ export class RowView {
   readonly #assembled = new PageWriter();
   /** Ids of the columns whose elements are looked at. */
   collections: readonly number[] = [];
+  /** Of some of those, only these elements are. */
+  picks = NO_PICKS;
   /** Ids of collections that are left out of entries for indexes and views. */
   skipped = NO_COLUMNS;
+  /** Of a row that only its elements keep there, all are loaded: it stays in a materialized view until the last one ends. */
+  readonly needsAllEnds: boolean;
+
+  constructor({ needsAllEnds = false } = {}) {
+    this.needsAllEnds = needsAllEnds;
+  }
 
   begin(table: Table, now_ms: number, collections: readonly number[], skipped = NO_COLUMNS): void {
     this.skipped = skipped;
     this.#table = table;
     this.collections = collections;
+    this.picks = NO_PICKS;
     this.#now_ms = now_ms;
     this.#partition = '';
   }
@@ -139,7 +149,7 @@ export class RowView {
   get exists(): boolean {
     // In a materialized view the marker alone tells (view-rows.ts).
     if (this.table.view !== null) return this.row.hasLiveMarker(this.#now_ms);
-    return this.row.hasLiveMarker(this.#now_ms) || hasLive(this.table, this.row, this.elements, this.#now_ms);
+    return this.isThereWith(this.row, this.elements);
   }
 
   get hasStatics(): boolean {
@@ -148,7 +158,16 @@ export class RowView {
 
   /** Whether the row, or what is static, is there whatever elements it has. */
   isThereWithoutElements(row: StoredRow): boolean {
-    return row.hasLiveMarker(this.#now_ms) || hasLive(this.table, row, NO_ELEMENTS, this.#now_ms);
+    return this.isThereWith(row, NO_ELEMENTS);
+  }
+
+  isThereWith(row: StoredRow, elements: ElementList): boolean {
+    return row.hasLiveMarker(this.#now_ms) || hasLive(this.table, row, elements, this.#now_ms);
+  }
+
+  /** Whether the stored element of this column makes its row exist. */
+  isLiveElement(id: number, value: Buffer): boolean {
+    return isLiveElement(this.table, id, value, this.#now_ms);
   }
 
   /** The value in wire format; null also when it has expired. */
@@ -267,12 +286,13 @@ function hasLive(table: Table, row: StoredRow, elements: ElementList, now_ms: nu
       if (isSeen(table.byId.get(row.columns[i] as number), row.stamps[time] as Stamp)) return true;
     }
   }
-  for (let i = 0; i < elements.count; i += 1) {
-    const value = elements.values[i] as Buffer;
-    if (!isElementLive(value, now_ms)) continue;
-    if (isSeen(table.byId.get(elements.columns[i] as number), elementStamp(value))) return true;
-  }
+  for (let i = 0; i < elements.count; i += 1)
+    if (isLiveElement(table, elements.columns[i] as number, elements.values[i] as Buffer, now_ms)) return true;
   return false;
+}
+
+function isLiveElement(table: Table, id: number, value: Buffer, now_ms: number): boolean {
+  return isElementLive(value, now_ms) && isSeen(table.byId.get(id), elementStamp(value));
 }
 
 function writeTtl(page: PageWriter, end_ms: number, now_ms: number): void {
