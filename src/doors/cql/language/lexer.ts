@@ -144,6 +144,22 @@ export class Tokens {
     return this.#error;
   }
 
+  /** Of strings and quoted names what they mean. */
+  textOf(index: number): string {
+    const start = this.starts[index] ?? 0;
+    const end = this.ends[index] ?? 0;
+    switch (this.kinds[index]) {
+      case 'string':
+        return stringText(this.text, start, end);
+      case 'quoted':
+        return this.text.slice(start + 1, end - 1).replaceAll('""', '"');
+      case 'emptyQuoted':
+        return '';
+      default:
+        return this.text.slice(start, end);
+    }
+  }
+
   #add(kind: TokenKind, start: number, end: number): number {
     const index = this.count++;
     this.kinds[index] = kind;
@@ -359,4 +375,10 @@ export class Tokens {
     if (end < 0) return this.#fail(text.length, `mismatched character '<EOF>' expecting '"'`);
     return this.#add(end === at + 1 ? 'emptyQuoted' : 'quoted', at, end + 1);
   }
+}
+
+function stringText(text: string, start: number, end: number): string {
+  if (text[start] === '$') return text.slice(start + 2, end - 2);
+  const inner = text.slice(start + 1, end - 1);
+  return inner.includes("''") ? inner.replaceAll("''", "'") : inner;
 }

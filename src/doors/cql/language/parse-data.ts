@@ -136,8 +136,7 @@ export function parseInsert(input: TokenStream): Insert | InsertJson {
 }
 
 function parseInsertJson(input: TokenStream, table: QualifiedName): InsertJson {
-  const json: Constant | Marker =
-    input.kind === 'string' ? { kind: 'constant', type: 'string', text: input.take() } : parseMarker(input);
+  const json: Constant | Marker = input.kind === 'string' ? input.takeConstant('string') : parseMarker(input);
   let isDefaultUnset = false;
   if (input.accept('DEFAULT')) {
     isDefaultUnset = input.accept('UNSET');

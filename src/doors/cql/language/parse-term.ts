@@ -2,7 +2,6 @@
 import type {
   ArithmeticOperator,
   Constant,
-  ConstantType,
   IntegerTerm,
   MapLiteral,
   Marker,
@@ -11,6 +10,7 @@ import type {
   UserTypeLiteral,
 } from './ast.ts';
 import type { TokenKind } from './lexer.ts';
+import { constantOfToken, isLiteralKind } from './literals.ts';
 import { endOfType, parseNativeType, parseType } from './parse-type.ts';
 import type { TokenStream } from './token-stream.ts';
 
@@ -114,52 +114,31 @@ function parseSimpleTerm(input: TokenStream): Term {
 
 /** The constant at the cursor, undefined when there is none. */
 export function parseConstant(input: TokenStream): Constant | undefined {
+  if (isLiteralKind(input.kind)) return input.takeConstant(input.kind);
   switch (input.kind) {
-    case 'string':
-    case 'integer':
-    case 'float':
-    case 'duration':
-      return constantOf(input.kind, input.take());
-    case 'boolean':
-    case 'uuid':
-    case 'hex':
-      return constantOf(input.kind, input.take().toLowerCase());
     case 'NAN':
     case 'negativeNan':
       input.advance();
-      return constantOf('float', 'NaN');
+      return constantOfToken('float', 'NaN');
     case 'INFINITY':
       input.advance();
-      return constantOf('float', 'Infinity');
+      return constantOfToken('float', 'Infinity');
     case 'negativeInfinity':
       input.advance();
-      return constantOf('float', '-Infinity');
+      return constantOfToken('float', '-Infinity');
     default:
       return undefined;
   }
 }
 
-function constantOf(type: ConstantType, text: string): Constant {
-  return { kind: 'constant', type, text };
-}
-
 export function isConstantBegin(kind: TokenKind): boolean {
-  switch (kind) {
-    case 'string':
-    case 'integer':
-    case 'float':
-    case 'boolean':
-    case 'duration':
-    case 'uuid':
-    case 'hex':
-    case 'NAN':
-    case 'negativeNan':
-    case 'INFINITY':
-    case 'negativeInfinity':
-      return true;
-    default:
-      return false;
-  }
+  return (
+    isLiteralKind(kind) ||
+    kind === 'NAN' ||
+    kind === 'negativeNan' ||
+    kind === 'INFINITY' ||
+    kind === 'negativeInfinity'
+  );
 }
 
 function isSimpleTermBegin(input: TokenStream, kind: TokenKind): boolean {
@@ -297,6 +276,6 @@ export function parseMarker(input: TokenStream): Marker {
 
 /** An integer or a marker, as in LIMIT and USING. */
 export function parseIntegerTerm(input: TokenStream): IntegerTerm {
-  if (input.kind === 'integer') return constantOf('integer', input.take());
+  if (input.kind === 'integer') return input.takeConstant('integer');
   return parseMarker(input);
 }

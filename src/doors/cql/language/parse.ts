@@ -4,7 +4,7 @@
  * Who calls it: the session, once for each text that is prepared or queried. Nothing is asynchronous, so all calls share
  * one stream of tokens and its arrays.
  */
-import type { ParsedStatement, Statement, Term, TypeSyntax } from './ast.ts';
+import type { Constant, ParsedStatement, Statement, Term, TypeSyntax } from './ast.ts';
 import {
   parseBatch,
   parseDelete,
@@ -23,13 +23,17 @@ import { TokenStream } from './token-stream.ts';
 
 const shared = new TokenStream();
 
-/** One statement, after which there may be semicolons. */
-export function parse(text: string): ParsedStatement {
-  return parseWhole(text, (input) => {
-    const statement = parseStatement(input);
-    while (input.accept(';'));
-    return { statement, markers: input.markers };
-  });
+/** One statement, after which there may be semicolons. `constants` gets those of the tree, by the indexes of their tokens. */
+export function parse(text: string, constants?: Map<number, Constant>): ParsedStatement {
+  return parseWhole(
+    text,
+    (input) => {
+      const statement = parseStatement(input);
+      while (input.accept(';'));
+      return { statement, markers: input.markers };
+    },
+    constants,
+  );
 }
 
 /** A type by itself, as schemas write it: `map<text, frozen<address>>`. */
@@ -42,9 +46,9 @@ export function parseTerm(text: string): Term {
   return parseWhole(text, parseTermFrom);
 }
 
-function parseWhole<Tree>(text: string, parser: (input: TokenStream) => Tree): Tree {
+function parseWhole<Tree>(text: string, parser: (input: TokenStream) => Tree, constants?: Map<number, Constant>): Tree {
   try {
-    shared.open(text);
+    shared.open(text, constants);
     const tree = parser(shared);
     if (shared.kind !== 'end') throw shared.mismatch('end');
     return tree;

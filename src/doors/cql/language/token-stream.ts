@@ -5,9 +5,10 @@
  * where several could, it is `no viable alternative at input 'x'`. Both show a piece of the text with the token at which
  * the choice began in brackets. The end of the text is at `line 0:-1`.
  */
-import type { QualifiedName } from './ast.ts';
+import type { Constant, ConstantType, QualifiedName } from './ast.ts';
 import { FUNCTION_NAME_KEYWORDS, NAME_KEYWORDS } from './keywords.ts';
 import { type TokenKind, Tokens } from './lexer.ts';
+import { constantOfToken } from './literals.ts';
 import { CqlSyntaxError, positionOf } from './syntax-error.ts';
 
 /** Deeper values, types and expressions are refused, so that no text overflows the stack of who walks the tree. */
@@ -64,10 +65,13 @@ export class TokenStream {
   #at = 0;
   #depth = 0;
   #markers: (string | undefined)[] = [];
+  #constants: Map<number, Constant> | undefined;
   /** Kind of the token at the cursor: what most decisions look at. */
   kind: TokenKind = 'end';
 
-  open(text: string): void {
+  /** `constants` gets those that are taken, by the indexes of their tokens. */
+  open(text: string, constants?: Map<number, Constant>): void {
+    this.#constants = constants;
     this.#tokens.read(text);
     this.#at = -1;
     this.#depth = 0;
@@ -77,6 +81,7 @@ export class TokenStream {
 
   close(): void {
     this.#tokens.clear();
+    this.#constants = undefined;
   }
 
   get index(): number {
@@ -142,27 +147,19 @@ export class TokenStream {
 
   // What tokens say
 
-  #textOf(index: number): string {
-    const tokens = this.#tokens;
-    const start = tokens.starts[index] ?? 0;
-    const end = tokens.ends[index] ?? 0;
-    switch (tokens.kinds[index]) {
-      case 'string':
-        return stringText(tokens.text, start, end);
-      case 'quoted':
-        return tokens.text.slice(start + 1, end - 1).replaceAll('""', '"');
-      case 'emptyQuoted':
-        return '';
-      default:
-        return tokens.text.slice(start, end);
-    }
-  }
-
   /** The text of the token at the cursor, which it takes: of strings and quoted names what they mean. */
   take(): string {
-    const text = this.#textOf(this.#at);
+    const text = this.#tokens.textOf(this.#at);
     this.advance();
     return text;
+  }
+
+  /** `type`: the kind of the token at the cursor. */
+  takeConstant(type: ConstantType): Constant {
+    const place = this.#at;
+    const constant = constantOfToken(type, this.take());
+    this.#constants?.set(place, constant);
+    return constant;
   }
 
   takeString(): string {
@@ -321,7 +318,7 @@ export class TokenStream {
       return new CqlSyntaxError(`line 0:-1 ${reason} '<EOF>'${expecting}${this.#snippet(begin, index)}`);
     }
     const { line, column } = positionOf(tokens.text, tokens.starts[index] ?? 0);
-    const text = this.#textOf(index);
+    const text = this.#tokens.textOf(index);
     return new CqlSyntaxError(`line ${line}:${column} ${reason} '${text}'${expecting}${this.#snippet(begin, index)}`);
   }
 
@@ -366,12 +363,6 @@ function hiddenEnd(text: string, from: number, limit: number): number {
   if (text.startsWith('/*', at)) return text.indexOf('*/', at + 2) + 2;
   const lineEnd = text.slice(at, limit).search(/[\r\n]/);
   return lineEnd < 0 ? limit : at + lineEnd + 1;
-}
-
-function stringText(text: string, start: number, end: number): string {
-  if (text[start] === '$') return text.slice(start + 2, end - 2);
-  const inner = text.slice(start + 1, end - 1);
-  return inner.includes("''") ? inner.replaceAll("''", "'") : inner;
 }
 
 function nameOf(kind: TokenKind): string {

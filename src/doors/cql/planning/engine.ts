@@ -10,8 +10,9 @@ import type { Router } from '../../../cluster/view.ts';
 import type { PhaseWatch } from '../../common/phase-watch.ts';
 import { defectError } from '../defect.ts';
 import { CqlError, ErrorCode, invalidRequest, readOnlyError } from '../errors.ts';
-import type { Batch, Describe, Select, Statement as Syntax } from '../language/ast.ts';
+import type { Batch, Constant, Describe, Select, Statement as Syntax } from '../language/ast.ts';
 import { parse } from '../language/parse.ts';
+import type { Shape } from '../language/shape.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { type BatchRequest, Consistency, type QueryOptions } from '../protocol/messages.ts';
 import { PagedRead } from '../routing/paged-read.ts';
@@ -24,13 +25,13 @@ import { isEstimateTable } from '../schema/system/estimate-tables.ts';
 import { columnsOfRelation } from '../schema/view-filter.ts';
 import { writeOrderOf } from '../schema/write-order.ts';
 import type { ColumnSpec, Requester, ResultSink, Statement, StatementEngine } from '../session/engine.ts';
-import { statementId } from '../session/statements.ts';
 import { withoutValues } from '../session/without-values.ts';
 import type { FunctionEnvironment } from '../types/function.ts';
 import { timeUuidOf } from '../types/time-uuid.ts';
 import type { Evaluation, Value } from '../types/value.ts';
 import { checkAccess } from './authorization.ts';
 import { changeSchema } from './change-schema.ts';
+import { LiteralSlots } from './literal-slots.ts';
 import { decryptState, encryptingStates, maskingConditions } from './masking/masked-results.ts';
 import { TableMasks } from './masking/table-masks.ts';
 import { type ModificationPlan, type PlannedMutation, planModification } from './modification.ts';
@@ -88,7 +89,9 @@ interface Planned extends Statement {
   /** It runs functions of users, which may be those of masks. */
   readonly needsSandbox: boolean;
   readonly keyspace: string | null;
-  readonly markers: readonly (string | undefined)[];
+  readonly slots: LiteralSlots | undefined;
+  /** What the text has for those. */
+  readonly literals: readonly Value[] | undefined;
 }
 
 /** What a standby carries out. */
@@ -114,22 +117,34 @@ export class Engine implements StatementEngine {
     return this.#options.schema.schema.version;
   }
 
-  prepare(text: string, keyspace: string | null): Planned {
+  prepare(text: string, keyspace: string | null, shape?: Shape): Planned {
     try {
-      return this.#prepare(text, keyspace);
+      return this.#prepare(text, keyspace, shape);
     } catch (error) {
       throw error instanceof CqlSyntaxError ? error : this.#errorOf(error, text);
     }
   }
 
-  #prepare(text: string, keyspace: string | null): Planned {
-    const { statement, markers } = parse(text);
+  prepareLike(model: Statement, text: string, shape: Shape): Planned | undefined {
+    try {
+      const literals = (model as Planned).slots?.valuesOf(shape.literals);
+      return literals && { ...(model as Planned), text, literals };
+    } catch (error) {
+      if (error instanceof AssertionError) throw error;
+      // Planning words the error, which may be another one within a collection.
+      return undefined;
+    }
+  }
+
+  #prepare(text: string, keyspace: string | null, shape: Shape | undefined): Planned {
+    const constants = new Map<number, Constant>();
+    const { statement, markers } = parse(text, shape && constants);
     if (statement.kind === 'createView' && markers.length > 0)
       throw invalidRequest('Bind variables are not allowed in CREATE MATERIALIZED VIEW statements');
-    const context = new PrepareContext(this.#options.schema.schema, keyspace, markers);
+    const slots = shape && new LiteralSlots(shape, constants, markers.length);
+    const context = new PrepareContext(this.#options.schema.schema, keyspace, markers, slots);
     const plan = planOf(statement, context);
     return {
-      id: statementId(keyspace, text),
       text,
       variables: context.variables(),
       partitionKey: partitionMarkers(plan),
@@ -139,7 +154,8 @@ export class Engine implements StatementEngine {
       needsSandbox: context.called.size > 0 || masksCallFunctions(plan),
       plan,
       keyspace,
-      markers,
+      slots,
+      literals: shape && slots?.valuesOf(shape.literals),
     };
   }
 
@@ -168,7 +184,7 @@ export class Engine implements StatementEngine {
         const values = batch.entries[i]?.values ?? [];
         checkCount(statement, values.length);
         this.#checkAccess(statement, requester);
-        return { modification: statement.plan.modification, at: this.#evaluation(values) };
+        return { modification: statement.plan.modification, at: this.#evaluation(statement, values) };
       });
       checkWriteConsistency(batch, parts);
       this.#write(batch.type, parts, batch.timestamp, this.#batchSink(parts, requester, sink));
@@ -196,7 +212,7 @@ export class Engine implements StatementEngine {
     this.#checkAccess(statement, requester);
     checkTime(options);
     const values = valuesOf(statement, options);
-    const at = this.#evaluation(values);
+    const at = this.#evaluation(statement, values);
     switch (plan.kind) {
       case 'select':
         checkReadConsistency(options.consistency);
@@ -388,7 +404,8 @@ export class Engine implements StatementEngine {
     sink.rows(specs, writer.rowCount, writer.take(), null);
   }
 
-  #evaluation(bound: readonly Value[]): Evaluation {
+  #evaluation({ literals }: Planned, values: readonly Value[]): Evaluation {
+    const bound = literals === undefined ? values : values.concat(literals);
     return { bound, environment: this.#environment.begin() };
   }
 }

@@ -10,6 +10,7 @@ import { type ExpressionScope, makeExpression, type SelectableOnly } from '../ty
 import { findFunctions, yieldsToUsers } from '../types/functions/all.ts';
 import type { Evaluable, Receiver } from '../types/value.ts';
 import { isAggregateName } from './aggregates.ts';
+import { isLiteral, type LiteralSlots } from './literal-slots.ts';
 import { scalarOf } from './routines/callable.ts';
 
 /** The protocol counts values, and tells the places of the partition key, in 16 bits. */
@@ -22,17 +23,19 @@ export class PrepareContext {
   readonly called = new Set<string>();
   readonly #names: readonly (string | undefined)[];
   readonly #variables: (ColumnSpec | undefined)[];
+  readonly #slots: LiteralSlots | undefined;
   /** The types of the partition key of the table that the statement is about. */
   #tokenTypes: readonly DataType[] | undefined;
 
   /** Throws CqlError. */
-  constructor(schema: Schema, keyspace: string | null, names: readonly (string | undefined)[]) {
+  constructor(schema: Schema, keyspace: string | null, names: readonly (string | undefined)[], slots?: LiteralSlots) {
     if (names.length > MARKERS_MAX) {
       throw invalidRequest(`Too many markers(?). ${names.length} markers exceed the allowed maximum of ${MARKERS_MAX}`);
     }
     this.schema = schema;
     this.keyspace = keyspace;
     this.#names = names;
+    this.#slots = slots;
     this.#variables = names.map(() => undefined);
   }
 
@@ -60,7 +63,11 @@ export class PrepareContext {
 
   /** The value of a term for a receiver. */
   value(term: Term, receiver: Receiver): Evaluable {
-    return makeExpression(term, this.scope(receiver.keyspace, false)).prepare(receiver);
+    const scope = this.scope(receiver.keyspace, false);
+    // Also where it gets slots, so that what is wrong with it is told at the same point.
+    const value = makeExpression(term, scope).prepare(receiver);
+    if (this.#slots === undefined || !isLiteral(term)) return value;
+    return makeExpression(term, { ...scope, constant: this.#slots.expressionOf }).prepare(receiver);
   }
 
   /** The same, said to be for a column of a table. */

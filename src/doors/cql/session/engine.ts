@@ -1,5 +1,6 @@
 /** What a connection asks of the part that understands statements (planning/), and how results come back. */
 import type { CqlError } from '../errors.ts';
+import type { Shape } from '../language/shape.ts';
 import type { BatchRequest, QueryOptions } from '../protocol/messages.ts';
 import type { SchemaChange } from '../schema/schema-change.ts';
 import type { DataType } from '../types/data-type.ts';
@@ -12,16 +13,19 @@ export interface ColumnSpec {
   readonly type: DataType;
 }
 
-/** A statement that can be executed again and again; kept by its id. */
+/** A statement that can be executed again and again. */
 export interface Statement {
-  /** MD5 of keyspace and text: the same on every node and after every restart. */
-  readonly id: Buffer;
   readonly text: string;
   readonly variables: readonly ColumnSpec[];
   /** Which variables are the columns of the partition key; empty when not all of them are bound. */
   readonly partitionKey: readonly number[];
   /** Null for statements without rows, and for those whose columns are known only with the values. */
   readonly result: readonly ColumnSpec[] | null;
+}
+
+export interface PreparedStatement extends Statement {
+  /** MD5 of keyspace and text: the same on every node and after every restart. */
+  readonly id: Buffer;
 }
 
 /** Who asks. */
@@ -56,8 +60,10 @@ export interface ResultSink {
 }
 
 export interface StatementEngine {
-  /** Throws CqlError. */
-  prepare(text: string, keyspace: string | null): Statement;
+  /** Throws CqlError. With the `shape` of the text, the statement can be the model of others. */
+  prepare(text: string, keyspace: string | null, shape?: Shape): Statement;
+  /** The statement for another text of the model's shape. Undefined if that has to be prepared by itself. */
+  prepareLike(model: Statement, text: string, shape: Shape): Statement | undefined;
   /** Calls the sink, now or later. Never throws. */
   execute(statement: Statement, options: QueryOptions, requester: Requester, sink: ResultSink): void;
   executeBatch(statements: readonly Statement[], batch: BatchRequest, requester: Requester, sink: ResultSink): void;

@@ -3,7 +3,7 @@ import { type CqlError, ErrorCode } from '../errors.ts';
 import type { ByteWriter } from '../protocol/byte-writer.ts';
 import { Consistency } from '../protocol/messages.ts';
 import type { SchemaChange } from '../schema/schema-change.ts';
-import type { ColumnSpec, Statement } from './engine.ts';
+import type { ColumnSpec, PreparedStatement } from './engine.ts';
 
 const ResultKind = { void: 1, rows: 2, setKeyspace: 3, prepared: 4, schemaChange: 5 } as const;
 const RowsFlag = { globalTable: 1, morePages: 2, noMetadata: 4, metadataChanged: 8 } as const;
@@ -110,7 +110,12 @@ export function writeRows(
   writer.raw(rows);
 }
 
-export function writePrepared(writer: ByteWriter, statement: Statement, metadataId: Buffer, version: number): void {
+export function writePrepared(
+  writer: ByteWriter,
+  statement: PreparedStatement,
+  metadataId: Buffer,
+  version: number,
+): void {
   writer.int(ResultKind.prepared);
   writer.shortBytes(statement.id);
   if (version >= 5) writer.shortBytes(metadataId);

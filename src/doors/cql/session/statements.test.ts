@@ -5,8 +5,7 @@ import { PreparedStatements, statementId } from './statements.ts';
 
 const engine = {
   version: 1,
-  prepare: (text: string, keyspace: string | null): Statement => ({
-    id: statementId(keyspace, text),
+  prepare: (text: string): Statement => ({
     text,
     variables: [],
     partitionKey: [],

@@ -4,7 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import { invalidRequest } from '../errors.ts';
-import type { Statement, StatementEngine } from './engine.ts';
+import { shapeOf } from '../language/shape.ts';
+import type { PreparedStatement, Statement, StatementEngine } from './engine.ts';
 import { metadataId } from './metadata-id.ts';
 
 const STATEMENTS_MAX = 10_000;
@@ -14,8 +15,13 @@ const STATEMENTS_BYTES_MAX = 64 * 1_024 * 1_024;
 const BYTES_PER_CHARACTER = 32;
 const BYTES_PER_STATEMENT = 2_000;
 
-interface Entry {
-  readonly statement: Statement;
+/** Longer texts have their values in them, and are not sent twice. */
+const REPEATED_CHARS_MAX = 1_000;
+/** Longer texts are batches, whose shapes seldom repeat. */
+const SHAPED_CHARS_MAX = 10_000;
+
+interface Entry<Kept extends Statement> {
+  readonly statement: Kept;
   readonly keyspace: string | null;
   readonly version: number;
   /** Some clients may have been told of other columns when they prepared it. */
@@ -25,9 +31,9 @@ interface Entry {
 
 export class PreparedStatements {
   readonly #engine: StatementEngine;
-  readonly #byId = new BoundedStatements();
-  /** Texts of QUERY messages, which clients repeat too. */
-  readonly #byText = new BoundedStatements();
+  readonly #byId = new BoundedStatements<PreparedStatement>();
+  /** Those of QUERY messages, by their texts and by their shapes. */
+  readonly #byText = new BoundedStatements<Statement>();
 
   constructor(engine: StatementEngine) {
     this.#engine = engine;
@@ -45,7 +51,7 @@ export class PreparedStatements {
   }
 
   /** Throws CqlError. */
-  prepare(text: string, keyspace: string | null): Statement {
+  prepare(text: string, keyspace: string | null): PreparedStatement {
     const bytes = bytesOf(text);
     if (bytes > STATEMENTS_BYTES_MAX) {
       const mebibytes = STATEMENTS_BYTES_MAX / 1_024 / 1_024;
@@ -53,7 +59,7 @@ export class PreparedStatements {
         `Prepared statement of size ${bytes} bytes is larger than allowed maximum of ${mebibytes} MB: ${text.slice(0, 200)}...`,
       );
     }
-    const statement = this.#engine.prepare(text, keyspace);
+    const statement = { ...this.#engine.prepare(text, keyspace), id: statementId(keyspace, text) };
     const key = statement.id.latin1Slice();
     const known = this.#byId.get(key);
     const hasOtherColumns =
@@ -78,42 +84,47 @@ export class PreparedStatements {
 
   /** For a statement that is sent as text. Throws CqlError. */
   ofText(text: string, keyspace: string | null): Statement {
-    const key = keyspace === null ? text : `${keyspace}\0${text}`;
-    const known = this.#byText.get(key);
-    if (known !== undefined && known.version === this.#engine.version) return known.statement;
-    const statement = this.#engine.prepare(text, keyspace);
-    // Long texts with their values in them are not sent twice.
-    if (text.length < 1_000)
-      this.#byText.set(key, {
-        statement,
-        keyspace,
-        version: this.#engine.version,
-        hasOtherColumns: false,
-        isUsed: true,
-      });
+    const textKey = text.length < REPEATED_CHARS_MAX ? keyOf('text', keyspace, text) : undefined;
+    const known = this.#current(textKey);
+    if (known !== undefined) return known;
+    const shape = text.length < SHAPED_CHARS_MAX ? shapeOf(text) : undefined;
+    const shapeKey = shape && keyOf('shape', keyspace, shape.key);
+    const model = this.#current(shapeKey);
+    const alike = shape && model && this.#engine.prepareLike(model, text, shape);
+    if (alike !== undefined) return alike;
+    const statement = this.#engine.prepare(text, keyspace, model === undefined ? shape : undefined);
+    const key = model === undefined ? (shapeKey ?? textKey) : textKey;
+    const { version } = this.#engine;
+    if (key !== undefined)
+      this.#byText.set(key, { statement, keyspace, version, hasOtherColumns: false, isUsed: true });
     return statement;
+  }
+
+  #current(key: string | undefined): Statement | undefined {
+    const entry = key === undefined ? undefined : this.#byText.get(key);
+    return entry !== undefined && entry.version === this.#engine.version ? entry.statement : undefined;
   }
 }
 
-class BoundedStatements {
-  readonly #entries = new Map<string, Entry>();
+class BoundedStatements<Kept extends Statement> {
+  readonly #entries = new Map<string, Entry<Kept>>();
   #bytes = 0;
 
   get size(): number {
     return this.#entries.size;
   }
 
-  get(key: string): Entry | undefined {
+  get(key: string): Entry<Kept> | undefined {
     const entry = this.#entries.get(key);
     if (entry !== undefined) entry.isUsed = true;
     return entry;
   }
 
-  values(): Iterable<Entry> {
+  values(): Iterable<Entry<Kept>> {
     return this.#entries.values();
   }
 
-  set(key: string, entry: Entry): void {
+  set(key: string, entry: Entry<Kept>): void {
     this.#delete(key);
     this.#add(key, entry);
     for (const [oldest, each] of this.#entries) {
@@ -123,7 +134,7 @@ class BoundedStatements {
     }
   }
 
-  #add(key: string, entry: Entry): void {
+  #add(key: string, entry: Entry<Kept>): void {
     this.#entries.set(key, entry);
     this.#bytes += bytesOf(entry.statement.text);
   }
@@ -134,6 +145,11 @@ class BoundedStatements {
     this.#entries.delete(key);
     this.#bytes -= bytesOf(entry.statement.text);
   }
+}
+
+/** No text can pass for a shape, or for a text in another keyspace. */
+function keyOf(kind: 'text' | 'shape', keyspace: string | null, rest: string): string {
+  return keyspace === null ? `${kind}:${rest}` : `${kind}${keyspace.length}:${keyspace}${rest}`;
 }
 
 function bytesOf(text: string): number {

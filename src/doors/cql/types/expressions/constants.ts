@@ -5,7 +5,7 @@ import type { Assignability } from '../assignment.ts';
 import { acceptsConstant, encodeConstant, typeOfConstant } from '../constant.ts';
 import { type DataType, isCounter, Native, typeText } from '../data-type.ts';
 import { encodeTupleText } from '../tuple-text.ts';
-import { BoundValue, ConstantValue, type Receiver } from '../value.ts';
+import { BoundValue, ConstantValue, type Evaluable, type Receiver } from '../value.ts';
 import { Expression } from './expression.ts';
 
 export class ConstantExpression extends Expression {
@@ -33,16 +33,20 @@ export class ConstantExpression extends Expression {
     return undefined;
   }
 
-  override prepare({ name, type }: Receiver): ConstantValue {
-    const constant = this.#constant;
-    if (type.kind === 'tuple') return new ConstantValue(type, encodeTupleText(type, constant.text));
-    if (type.kind !== 'native' || !acceptsConstant(type.name, constant)) {
-      throw invalidRequest(
-        `Invalid ${constant.type.toUpperCase()} constant (${constant.text}) for "${name}" of type ${typeText(type)}`,
-      );
-    }
-    return new ConstantValue(type, encodeConstant(type.name, constant));
+  override prepare(receiver: Receiver): Evaluable {
+    return new ConstantValue(receiver.type, constantCell(this.#constant, receiver));
   }
+}
+
+/** Throws what the client gets. */
+export function constantCell(constant: Constant, { name, type }: Receiver): Buffer {
+  if (type.kind === 'tuple') return encodeTupleText(type, constant.text);
+  if (type.kind !== 'native' || !acceptsConstant(type.name, constant)) {
+    throw invalidRequest(
+      `Invalid ${constant.type.toUpperCase()} constant (${constant.text}) for "${name}" of type ${typeText(type)}`,
+    );
+  }
+  return encodeConstant(type.name, constant);
 }
 
 export class NullExpression extends Expression {

@@ -4,6 +4,7 @@ import type {
   ArithmeticOperator,
   Call,
   Cast,
+  Constant,
   MapLiteral,
   Selectable,
   Sequence,
@@ -34,6 +35,8 @@ export interface ExpressionScope {
   settleMarker(index: number, receiver: Receiver): void;
   /** Makes what a selection has and a term has not: columns, fields, elements, writetime. */
   selectable?(node: SelectableOnly): Expression;
+  /** Makes what stands for a constant. */
+  constant?(node: Constant): Expression;
   /** Makes a call of an aggregate; undefined for any other. */
   aggregate?(node: Call<Term> | Call<Selectable>): Expression | undefined;
 }
@@ -44,7 +47,7 @@ export type SelectableOnly = Exclude<Selectable, { readonly kind: Shared }>;
 export function makeExpression(node: Term | Selectable, scope: ExpressionScope): Expression {
   switch (node.kind) {
     case 'constant':
-      return new ConstantExpression(node);
+      return scope.constant?.(node) ?? new ConstantExpression(node);
     case 'null':
       return new NullExpression();
     case 'marker':
