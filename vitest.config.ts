@@ -19,7 +19,9 @@ const ALONE = [
 
 /** The programs of the newest PostgreSQL that comes with its clients. Those of the gateway's tests that depend on the version run a second time with them, or are skipped. */
 const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';
-const GATEWAY = ['test/postgres-gateway/{functions,pipelines,pooling,session-state,subscription-guard,users}.test.ts'];
+const GATEWAY = [
+  'test/postgres-gateway/{functions,own-work,pipelines,pooling,session-state,subscription-guard,users}.test.ts',
+];
 
 /** On the system's PostgreSQL these run in a database with its extensions (test/support/furnished-database.ts). */
 const WITH_EXTENSIONS = ['test/postgres-gateway/{as-plain,functions,session-state}.test.ts'];

@@ -20,6 +20,8 @@ import { type Rows, ServerConnection } from './server-connection.ts';
 /** Every server has this database, and a superuser of the same name. */
 export const OWN_DATABASE = 'postgres';
 const CONFIRM_MS = 3_000;
+/** Runs the query that a line has prepared. Its arguments may follow. */
+export const PREPARED = 'EXECUTE question';
 
 /** `rows` is null after an error, a timeout or the loss of the connection. `error` is the ErrorResponse, if there was one. */
 export type Answered = (rows: Rows | null, error?: Buffer) => void;
@@ -39,6 +41,8 @@ interface LineOptions {
   /** Close a line to a user's database after its answer, or it would be in the way of DROP DATABASE. */
   readonly database?: string;
   readonly settings?: Readonly<Record<string, string>>;
+  /** Each connection plans this query once, and a question runs it by `PREPARED`. */
+  readonly prepared?: string;
 }
 
 interface OpenLines {
@@ -147,13 +151,14 @@ export class Line {
 
   #connect(node: NodeId, sql: string, hidden: string | undefined): void {
     const { routes, servers, now_ms } = this.#host;
-    const { database = OWN_DATABASE, settings = {} } = this.#options;
+    const { database = OWN_DATABASE, settings = {}, prepared } = this.#options;
+    const first = prepared === undefined ? sql : `PREPARE question AS ${prepared}; ${sql}`;
     const atStart = new Map([...ownSession(routes), ...Object.entries(settings)]);
     const place = { node, epoch: routes.epoch, user: OWN_DATABASE, database, atStart };
     const closed = (): void => {
       if (connection === this.#connection) this.close();
     };
-    const owner = { opened: (): void => this.#send(connection, sql, hidden), failed: closed, closed };
+    const owner = { opened: (): void => this.#send(connection, first, hidden), failed: closed, closed };
     const connection = new ServerConnection(owner, place, servers.connect(node), now_ms);
     this.#connection = connection;
     this.#open?.lines.add(this);
@@ -163,7 +168,8 @@ export class Line {
     const answered = (error: Buffer | null, rows: Rows): void => {
       if (connection.isClosed) return;
       const { isQuiet } = connection;
-      if (!isQuiet) this.#disconnect();
+      // What has failed may be the PREPARE.
+      if (!isQuiet || (error !== null && this.#options.prepared !== undefined)) this.#disconnect();
       this.#answer(error === null && isQuiet ? rows : null, error ?? undefined);
     };
     connection.work(sql, answered, hidden);

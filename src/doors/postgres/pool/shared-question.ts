@@ -4,7 +4,7 @@
  */
 import type { NodeId } from '../../../cluster/view.ts';
 import type { PoolContext } from './pool-context.ts';
-import type { Line } from './questions.ts';
+import { type Line, PREPARED } from './questions.ts';
 
 const TIMEOUT_MS = 2_000;
 /** The share of the latest round trip in the average. */
@@ -40,7 +40,11 @@ export class SharedQuestion {
   }
 
   #addQueue(node: NodeId): Queue {
-    const queue = { node, line: this.#host.questions.line({ timeout_ms: TIMEOUT_MS }), waiting: [] };
+    const queue = {
+      node,
+      line: this.#host.questions.line({ timeout_ms: TIMEOUT_MS, prepared: this.#sql }),
+      waiting: [],
+    };
     this.#queues.set(node, queue);
     return queue;
   }
@@ -51,12 +55,9 @@ export class SharedQuestion {
     const askers = waiting.splice(0);
     const isPrepared = line.leadsTo(node);
     const askedAt_ms = clock.monotonic_ms();
-    line.ask(node, isPrepared ? 'EXECUTE question' : `PREPARE question AS ${this.#sql}; EXECUTE question`, (rows) => {
-      if (rows === null) {
-        line.close();
-        askers.push(...waiting.splice(0));
-      } else if (isPrepared)
-        this.roundTrip_ms += LATEST_WEIGHT * (clock.monotonic_ms() - askedAt_ms - this.roundTrip_ms);
+    line.ask(node, PREPARED, (rows) => {
+      if (rows === null) askers.push(...waiting.splice(0));
+      else if (isPrepared) this.roundTrip_ms += LATEST_WEIGHT * (clock.monotonic_ms() - askedAt_ms - this.roundTrip_ms);
       if (waiting.length > 0) this.#send(queue);
       for (const done of askers) done(rows?.[0]?.[0] ?? null);
     });

@@ -6,7 +6,7 @@
 import type { NodeId } from '../../../cluster/view.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
-import type { Line } from '../pool/questions.ts';
+import { type Line, PREPARED } from '../pool/questions.ts';
 import type { Revocations } from '../roles/revocations.ts';
 import { literal } from './settings.ts';
 
@@ -49,7 +49,11 @@ export class Admissions {
 
   constructor(host: AdmissionContext) {
     this.#host = host;
-    this.#line = host.questions.line({ timeout_ms: host.limits.startup_ms / 2 });
+    this.#line = host.questions.line({
+      timeout_ms: host.limits.startup_ms / 2,
+      prepared: ADMISSION,
+      settings: { plan_cache_mode: 'force_generic_plan' },
+    });
   }
 
   /** It waits until a server has answered, or until `forget`. */
@@ -90,7 +94,7 @@ export class Admissions {
     if (node === 0 || this.#failed.has(node) || applicants.length === 0) return;
     this.#isAsking = true;
     const pairs = [...new Set(applicants.map(pairOf))];
-    this.#line.ask(node, admissionQuery(pairs), (rows) => {
+    this.#line.ask(node, pairs.map((pair) => `${PREPARED}(${pair})`).join('; '), (rows) => {
       if (rows === null) this.#failed.add(node);
       else {
         const found = new Map(rows.map((row, index) => [pairs[index], admissionOf(row)]));
@@ -114,8 +118,7 @@ function pairOf({ user, database }: Applicant): string {
  * A row's xmin also tells of a change that was taken back, during which a backend may have started. The stamp is a digest:
  * an answer that is too long for one role would fail for all that are asked for with it.
  */
-function admissionQuery(pairs: readonly string[]): string {
-  return `SELECT has_database_privilege(r.oid, d.oid, 'CONNECT'), CASE WHEN NOT r.rolsuper THEN d.datconnlimit END,
+const ADMISSION = `SELECT has_database_privilege(r.oid, d.oid, 'CONNECT'), CASE WHEN NOT r.rolsuper THEN d.datconnlimit END,
     sha256(convert_to(concat(r.oid, ' ', r.xmin, ' ', d.oid, ' ', d.datallowconn,
       ARRAY(SELECT concat(s.setrole, ' ', s.setdatabase, ' ', s.xmin) FROM pg_db_role_setting s
         WHERE s.setrole IN (0, r.oid) AND s.setdatabase IN (0, d.oid) ORDER BY 1),
@@ -123,10 +126,8 @@ function admissionQuery(pairs: readonly string[]): string {
           SELECT m.roleid, m.xmin::text FROM pg_auth_members m JOIN groups ON m.member = groups.id)
         SELECT version FROM groups ORDER BY 1)), 'UTF8')), NOT d.datallowconn,
     pg_conf_load_time(), to_json(d) ->> 'dathasloginevt'
-    FROM (VALUES ${pairs.map((pair, index) => `(${index}, ${pair})`).join(', ')}) asked(number, role, database)
-      LEFT JOIN pg_authid r ON r.rolname = asked.role LEFT JOIN pg_database d ON d.datname = asked.database
-    ORDER BY asked.number`;
-}
+    FROM (VALUES ($1::name, $2::name)) asked(role, database)
+      LEFT JOIN pg_authid r ON r.rolname = asked.role LEFT JOIN pg_database d ON d.datname = asked.database`;
 
 function admissionOf([mayConnect, limit, stamp, isClosed, configuredAt, hasLoginTrigger]: readonly (
   | string

@@ -89,7 +89,7 @@ export function isSetAsAnother(due: number): boolean {
 
 export function dueAfter(effects: Effects): number {
   return (
-    (effects.settings ? Due.settings : 0) |
+    (effects.settings || effects.namedSettings.length > 0 ? Due.settings : 0) |
     (effects.switchesRole ? Due.roleSwitch : 0) |
     (effects.revokes ? Due.revocation : 0) |
     (effects.roles ? Due.roles : 0) |

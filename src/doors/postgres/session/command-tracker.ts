@@ -208,7 +208,10 @@ export class CommandTracker {
       case 'resetLocal':
         if (wasAwaited) this.#owed = this.#statementsBehind(from, command).join(';');
         break;
+      case 'set':
       case 'reset':
+        this.#session.reader.changes.completed(command.kind, command.name);
+        break;
       case 'other':
         break;
       default:

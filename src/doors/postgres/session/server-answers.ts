@@ -22,6 +22,7 @@ import type { SessionChannels } from './session-channels.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionMachine } from './session-machine.ts';
 import type { SessionSettings } from './settings.ts';
+import type { SettingsReader } from './settings-reader.ts';
 import { withOwnPosition } from './start-settings.ts';
 import type { StatementNames } from './statement-names.ts';
 import { CHANGED_NAME, REFUSED_NAME } from './translator.ts';
@@ -47,6 +48,7 @@ export interface AnsweredSession {
   readonly listening: SessionChannels;
   readonly statements: StatementNames;
   readonly commands: CommandTracker;
+  readonly reader: SettingsReader;
   /** The last ReadyForQuery that is owed is passed next. */
   requestsEnd(): void;
   /** Nothing is owed and no transaction is open. */
@@ -141,6 +143,7 @@ export class ServerAnswers {
     const name = from.noteReported(chunk, start, end);
     if (this.#reportedBefore !== null) return;
     this.#output.passReported(chunk, start, end, name);
+    this.#session.reader.changes.noteName(name.toLowerCase());
     this.#session.machine.owe(Due.settings);
   }
 
@@ -156,8 +159,9 @@ export class ServerAnswers {
 
   /** Whether the client is told. */
   #statementEnded(from: ServerConnection, chunk: Buffer, start: number, end: number): boolean {
-    const { commands, listening } = this.#session;
+    const { commands, listening, reader } = this.#session;
     const { pipeline } = from;
+    if (reader.changes.followsTags) reader.changes.noteTag(textAt(chunk, start + 5, end) ?? '');
     const answer = pipeline.statementEnded();
     if (answer === Expect.tagUnseen) {
       if (this.#heldTag !== null && pipeline.next !== Expect.tagUnseen) {
@@ -238,7 +242,7 @@ export class ServerAnswers {
   }
 
   #failed(from: ServerConnection, chunk: Buffer, start: number, end: number): void {
-    const { input, machine, notices, listening } = this.#session;
+    const { input, machine, notices, listening, reader } = this.#session;
     let isAwaited = this.#describing?.use === 'awaited';
     this.#describing = null;
     this.#heldTag = null;
@@ -257,6 +261,7 @@ export class ServerAnswers {
     this.#host.statistics.monitor.failed(errorClassOf(failure?.code ?? sqlState));
     notices.noteError();
     listening.noteError();
+    reader.changes.noteError();
     machine.outcomeKnown();
     // A function can deallocate the gateway's statements.
     if (/"S_folkmoot_\d+" does not exist/.test(words)) from.marks |= Mark.spoiled;

@@ -1,6 +1,7 @@
 /**
  * What a session has set. To read that from its backend, instead of following the statements, makes rollbacks, SET LOCAL and
- * functions right by themselves.
+ * functions right by themselves. PostgreSQL builds a row for each of its settings to answer that, so where all changes have
+ * names (named-changes.ts), only those are read.
  */
 import { Mark } from '../pool/backend-marks.ts';
 import type { Pool } from '../pool/pool.ts';
@@ -10,9 +11,11 @@ import { keepsCommitsSafe } from '../sql/commit-level.ts';
 import { READ_ONLY_DEFAULT } from '../sql/read-only.ts';
 import { Leaves } from '../sql/session-state.ts';
 import type { Effects } from '../sql/statement-effects.ts';
+import { NamedChanges, type NamedSettings } from './named-changes.ts';
 import {
   BLANK,
   customSettingsQuery,
+  quoted,
   ROLE,
   readCommitted,
   SessionSettings,
@@ -23,6 +26,9 @@ import {
 /** For a question that takes no time, on a machine that is busy. */
 const TRIES = 50;
 
+/** PostgreSQL spells all other names in lower case. */
+const SPELLINGS = new Map(['DateStyle', 'IntervalStyle', 'TimeZone'].map((name) => [name.toLowerCase(), name]));
+
 type Done = (isRead: boolean) => void;
 
 export class SettingsReader {
@@ -30,6 +36,7 @@ export class SettingsReader {
   settings: SessionSettings;
   /** What the client has wanted when it connected. */
   readonly atStart: SessionSettings;
+  readonly changes = new NamedChanges();
   readonly #pool: Pool;
   /** Names with a dot that the session may have set. */
   #custom: Set<string>;
@@ -48,9 +55,10 @@ export class SettingsReader {
     return this.#hasNamedRole || this.settings.get(ROLE) !== undefined;
   }
 
-  note({ custom, switchesRole }: Effects): void {
-    this.#hasNamedRole ||= switchesRole;
-    for (const name of custom) this.#custom.add(name);
+  note(effects: Effects): void {
+    this.#hasNamedRole ||= effects.switchesRole;
+    for (const name of effects.custom) this.#custom.add(name);
+    this.changes.note(effects);
   }
 
   /** A RESET is sent behind which the client's first settings cannot be set again at once (start-settings.ts). */
@@ -60,6 +68,7 @@ export class SettingsReader {
 
   /** After a DISCARD ALL. */
   discard(): void {
+    this.changes.take();
     this.settings = this.atStart;
     this.#custom = new Set(this.atStart.customNames);
   }
@@ -69,12 +78,56 @@ export class SettingsReader {
     this.#read(connection, (leaves & Leaves.listedSettings) !== 0, null, done);
   }
 
-  /** `timeout`: the session's statement_timeout, where it had to be taken away for this to end. */
-  #read(connection: ServerConnection, withListed: boolean, timeout: string | null, done: Done): void {
+  /** After statements that may have changed settings. `leaves`: bits of `Leaves`, for what their functions may have changed. */
+  readChanged(connection: ServerConnection, leaves: number, done: Done): void {
+    const named = this.changes.take();
+    if (named !== null && !(leaves & Leaves.listedSettings) && this.#suffice(named, connection))
+      this.#readNamed(connection, named, named.custom.length > 0 || (leaves & Leaves.customSettings) !== 0, done);
+    else this.#read(connection, true, null, done);
+  }
+
+  #suffice({ reset }: NamedSettings, connection: ServerConnection): boolean {
+    if (this.#mayHaveLostStart || connection.has(Mark.unreadSettings)) return false;
+    // Hidden statements follow the RESET of a setting that the client has connected with.
+    if (reset.some((name) => this.atStart.values.has(name))) return false;
+    // SHOW answers in the client's encoding.
+    return ['client_encoding', 'server_encoding'].every((name) => connection.reportedValues.get(name) === 'UTF8');
+  }
+
+  /** SHOW needs no plan and no snapshot. */
+  #readNamed(
+    connection: ServerConnection,
+    { set, reset, custom }: NamedSettings,
+    withCustom: boolean,
+    done: Done,
+  ): void {
+    const shown = set.map((name) => `SHOW ${quoted(name)}`).join('; ');
+    const sql = withCustom ? readCommitted(`${shown}; ${this.#customQuery(connection)}`) : shown;
+    connection.work(sql, (error, rows) => {
+      const shownRows = rows.filter((row) => row.length === 1);
+      const customRows = rows.slice(shownRows.length);
+      const placeholders = customRows.map((row) => settingOf(row)?.[0]);
+      // A name with a dot that is no placeholder is an extension's.
+      const isWhole = shownRows.length === set.length && custom.every((name) => placeholders.includes(name));
+      if (error !== null || !isWhole) return this.#read(connection, true, null, done);
+      const isChanged = (name: string): boolean => set.includes(name) || reset.includes(name);
+      const values = new Map([...connection.settings.values].filter(([name]) => !isChanged(name.toLowerCase())));
+      for (const [at, name] of set.entries()) values.set(SPELLINGS.get(name) ?? name, shownRows[at]?.[0] ?? '');
+      this.#adopt(connection, values, customRows, null);
+      done(true);
+    });
+  }
+
+  #customQuery(connection: ServerConnection): string {
     const { customSettings, mentionedSettings } = this.#pool.functions;
     const mentioned = connection.has(Mark.unreadSettings) ? mentionedSettings : [];
     const names = [...new Set([...this.#custom, ...customSettings, ...mentioned])];
-    const custom = names.length === 0 ? '' : customSettingsQuery(names);
+    return names.length === 0 ? '' : customSettingsQuery(names);
+  }
+
+  /** `timeout`: the session's statement_timeout, where it had to be taken away for this to end. */
+  #read(connection: ServerConnection, withListed: boolean, timeout: string | null, done: Done): void {
+    const custom = this.#customQuery(connection);
     const sql = withListed ? `${settingsQuery(connection.roleOid)}; ${custom}` : custom;
     connection.work(readCommitted(sql), (error, rows) => {
       if (error === null) this.#adopt(connection, new Map(withListed ? [] : connection.settings.values), rows, timeout);

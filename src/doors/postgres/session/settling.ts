@@ -151,7 +151,8 @@ export class Settling {
         );
         break;
       case 'readSettings':
-        reader.read(connection, due & Due.settings ? Leaves.settings : due, end);
+        if (due & Due.settings) reader.readChanged(connection, due, end);
+        else reader.read(connection, due, end);
         break;
       case 'applySettings':
         connection.changeSettings(reader.settings, (error) => end(error === null));

@@ -2,7 +2,7 @@
 import { truncatedName } from '../../../postgres-rules/names.ts';
 import { statementsOf, type Token, wordAt } from '../../../postgres-rules/tokens.ts';
 import { auditTextOf, isDefinition } from './audit-text.ts';
-import { nameAt, sessionCommandsOf, settingAt } from './commands.ts';
+import { nameAt, scopeOfSet, sessionCommandsOf, settingAt, settingChangedBy } from './commands.ts';
 import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT, usedOnce } from './commit-level.ts';
 import { databasesNamedIn } from './database-names.ts';
 import { leavesOfDynamicSql, leavesOfRunner } from './dynamic-sql.ts';
@@ -78,7 +78,7 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, fla
       analyseSet(tokens, effects);
       return;
     case 'reset':
-      effects.settings = true;
+      noteChange(settingChangedBy(tokens), effects);
       return;
     case 'commit':
     case 'end':
@@ -162,8 +162,8 @@ function lookAtRunner(tokens: readonly Token[], index: number, effects: MutableE
 
 /** SET [SESSION | LOCAL] name, SET TRANSACTION, SET ROLE, SET TIME ZONE ... */
 function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
-  const isLocal = wordAt(tokens, 1) === 'local';
-  const first = isLocal || (wordAt(tokens, 1) === 'session' && wordAt(tokens, 2) !== 'authorization') ? 2 : 1;
+  const isLocal = scopeOfSet(tokens) === 'local';
+  const first = isLocal || (scopeOfSet(tokens) === 'session' && wordAt(tokens, 2) !== 'authorization') ? 2 : 1;
   const { name, end } = settingAt(tokens, first);
   if (name === MESSAGE_LEVEL && hidesWarnings(nameAt(tokens, end + 1))) effects.mayLowerCommits = true;
   const isReset = wordAt(tokens, end + 1) === 'default';
@@ -173,8 +173,8 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   // It outlasts the transaction, and the server does not show it, so it cannot be taken to another connection.
   if (name === 'seed') spoil(effects, 'setting');
   if (isLocal || NOT_SETTINGS.has(name)) return;
-  if (isReset && ROLE_SETTINGS.has(name)) effects.settings = true;
-  else noteSetting(name, effects);
+  noteChange(settingChangedBy(tokens), effects);
+  if (!(isReset && ROLE_SETTINGS.has(name))) noteSetting(name, effects);
 }
 
 /** A session gets what is stricter than it had. A wish for less stays without effect. */
@@ -195,9 +195,14 @@ function namesTemporarySchema(token: Token | undefined): boolean {
   return token?.kind === 'text' && createsTemporary(token.value);
 }
 
+/** Null stands for any setting. */
+function noteChange(name: string | null, effects: MutableEffects): void {
+  if (name === null) effects.settings = true;
+  else effects.namedSettings.push(name);
+}
+
 function noteSetting(name: string, effects: MutableEffects): void {
   if (name !== 'role' && ROLE_SETTINGS.has(name)) pin(effects, 'role');
-  effects.settings = true;
   if (name.includes('.')) effects.custom.push(name);
 }
 
@@ -275,8 +280,8 @@ function lookAtSetConfig(tokens: readonly Token[], index: number, effects: Mutab
     flags.found.push(flag);
     if (flags.areTrue) return;
   }
-  // Also with a computed name, which may be that of `synchronous_commit`.
-  effects.settings = true;
+  // No tag tells whether the call has run, which only for a placeholder does not matter (session/named-changes.ts).
+  noteChange(setting?.includes('.') && tokens[index + 3]?.value === ',' ? setting : null, effects);
   if (setting === null || tokens[index + 3]?.value === '|') pin(effects, 'setting');
   else noteSetting(setting, effects);
 }

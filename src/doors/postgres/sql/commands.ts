@@ -7,6 +7,7 @@ import { statementsOf, type Token, withDoubledQuotes, wordAt } from '../../../po
 
 export interface Command {
   readonly kind:
+    | 'set'
     | 'reset'
     | 'resetLocal'
     | 'discard'
@@ -32,6 +33,10 @@ const ALIASES = new Map([
   ['time', 'timezone'],
   ['names', 'client_encoding'],
 ]);
+
+/** Names for roles, transactions or other settings, and settings that `pg_settings` hides. */
+const NOT_PLAIN =
+  /^(?:all|role|session_authorization|transaction_(?:isolation|read_only|deferrable)|seed|sort_mem|vacuum_mem|ssl_ecdh_curve|ssl_renegotiation_limit|default_with_oids)$/;
 
 /** Those of a text that count wherever they stand, and those that must not be taken for them. */
 export function sessionCommandsOf(statements: readonly (readonly Token[])[]): Command[] {
@@ -84,13 +89,31 @@ function sessionCommandOf(tokens: readonly Token[]): Command | null {
 /** SET ... TO DEFAULT is a RESET, and so are SET TIME ZONE LOCAL and a bare SET NAMES. */
 function setCommandOf(tokens: readonly Token[]): Command | null {
   if (wordAt(tokens, 1) === 'constraints') return null;
-  const isLocal = wordAt(tokens, 1) === 'local';
-  const first = isLocal || wordAt(tokens, 1) === 'session' ? 2 : 1;
+  const isLocal = scopeOfSet(tokens) === 'local';
+  const first = isLocal || scopeOfSet(tokens) === 'session' ? 2 : 1;
   const last = wordAt(tokens, tokens.length - 1);
   const rest = tokens.slice(first, first + 4).map(({ value }) => value);
   const isReset = last === 'default' || /^(?:time zone local|names)$/.test(rest.join(' '));
-  if (!isReset) return { kind: 'other', tag: 'SET', name: '' };
-  return { kind: isLocal ? 'resetLocal' : 'reset', tag: 'SET', name: settingNamedAt(tokens, first) };
+  if (isReset) return { kind: isLocal ? 'resetLocal' : 'reset', tag: 'SET', name: settingNamedAt(tokens, first) };
+  const name = settingChangedBy(tokens);
+  return name === null || name.includes('.')
+    ? { kind: 'other', tag: 'SET', name: '' }
+    : { kind: 'set', tag: 'SET', name };
+}
+
+/** The word behind SET, unless it begins a name such as `session.user_id`. */
+export function scopeOfSet(tokens: readonly Token[]): string {
+  return tokens[2]?.value === '.' ? '' : wordAt(tokens, 1);
+}
+
+/** The one setting that a SET or RESET changes for the session. Null unless the statement plainly names it. */
+export function settingChangedBy(tokens: readonly Token[]): string | null {
+  const isSet = wordAt(tokens, 0) === 'set';
+  const first = isSet && scopeOfSet(tokens) === 'session' ? 2 : 1;
+  if (wordAt(tokens, first) === 'time' && wordAt(tokens, first + 1) === 'zone') return 'timezone';
+  const { name, end } = settingAt(tokens, first);
+  const isWhole = isSet ? wordAt(tokens, end) === 'to' || tokens[end]?.value === '=' : end === tokens.length;
+  return isWhole && /^\w+(?:\.\w+)*$/.test(name) && !NOT_PLAIN.test(name) ? name : null;
 }
 
 function transactionCommandOf(tokens: readonly Token[]): Command | null {

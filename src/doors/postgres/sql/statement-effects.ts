@@ -27,8 +27,10 @@ export type Signal = 'cancel' | 'terminate';
 export interface Effects {
   /** It may end a transaction that was open. */
   readonly mayCommit: boolean;
-  /** Settings of the session may be others afterwards. */
+  /** Any setting of the session may be another afterwards. */
   readonly settings: boolean;
+  /** These may, in lower case. */
+  readonly namedSettings: readonly string[];
   /** It runs SQL that cannot be seen, which may set anything. */
   readonly hidesSettings: boolean;
   readonly pin: PinReason | null;
@@ -101,6 +103,7 @@ export function noEffects(): MutableEffects {
   return {
     mayCommit: false,
     settings: false,
+    namedSettings: [],
     hidesSettings: false,
     pin: null,
     custom: [],

@@ -1,0 +1,171 @@
+/** What the gateway itself asks of PostgreSQL at a log-in, a SET and a DISCARD ALL, and that the short ways lose nothing. */
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
+import { Prng } from '../../src/base/prng.ts';
+import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
+import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
+import { ServerConnection } from '../../src/doors/postgres/pool/server-connection.ts';
+import { ask, bind, execute, parse, RawClient, sync } from '../../src/doors/postgres/raw-client.test-support.ts';
+import {
+  hasPostgres,
+  needsPostgres,
+  RealServer,
+  TestServers,
+} from '../../src/doors/postgres/real-servers.test-support.ts';
+
+const FULL_READING = "pg_settings WHERE source = 'session' AND name NOT IN";
+/** A setting that the session has not set must not travel with it either, so the source counts. */
+const STATE = `SELECT concat_ws(' ', current_user, nullif(current_setting('app.tenant', true), ''),
+  nullif(current_setting('session.id', true), ''),
+  string_agg(name || '=' || setting, ' ' ORDER BY name)) FROM pg_settings
+  WHERE source IN ('session', 'client') AND name NOT LIKE 'transaction%'`;
+
+const CHANGES = [
+  "SET work_mem = '4MB'",
+  "SET work_mem = '5MB'",
+  "SET work_mem = 'wrong'",
+  "SET sort_mem = '6MB'",
+  "SET LOCAL work_mem = '7MB'",
+  'SET work_mem TO DEFAULT',
+  'RESET work_mem',
+  "SELECT set_config('work_mem', NULL, false)",
+  "SELECT set_config('work_mem', '8MB', false) WHERE false",
+  "SET SESSION TIME ZONE 'Asia/Tokyo'",
+  `SET "TimeZone" TO 'Europe/Paris'`,
+  'RESET TIME ZONE',
+  'SET datestyle = ymd',
+  'SET datestyle = german',
+  `SET search_path = "Größe", public`,
+  "SET SCHEMA 'other'",
+  "SET application_name = 'later'",
+  'RESET application_name',
+  "SET log_statement = 'ddl'",
+  "SET app.tenant = 'red'",
+  "SET session.id = '7'",
+  "SELECT set_config('app.tenant', 'blue', false)",
+  'RESET app.tenant',
+  'SET ROLE helper',
+  'RESET ROLE',
+  'RESET ALL',
+  'DISCARD ALL',
+  'SELECT sets_lock_timeout()',
+  'SELECT 1 / 0',
+  'BEGIN',
+  'SAVEPOINT s',
+  'ROLLBACK TO s',
+  'ROLLBACK',
+  'COMMIT',
+];
+
+const extended = (sql: string): Buffer[] => [parse('', sql), bind(''), execute];
+
+describe.skipIf(!hasPostgres)(`the gateway's own work${needsPostgres}`, () => {
+  let server: RealServer;
+  let door: PostgresDoor;
+  const clients: RawClient[] = [];
+  const work = vi.spyOn(ServerConnection.prototype, 'work');
+
+  beforeAll(async () => {
+    server = await RealServer.primary(1);
+    server.sql(`CREATE ROLE helper; CREATE ROLE plain LOGIN IN ROLE helper; CREATE DATABASE with_function;
+      CREATE EXTENSION pg_trgm`);
+    server.sql(
+      `CREATE FUNCTION sets_lock_timeout() RETURNS text LANGUAGE sql AS $$ SELECT set_config('lock_timeout', '9s', false) $$`,
+      'with_function',
+    );
+    door = await startGateway(new TestServers([server]), { authentication: false, limits: { pool_max: 1 } });
+  });
+
+  afterEach(() => {
+    for (const client of clients.splice(0)) client.close();
+  });
+
+  afterAll(async () => {
+    await door?.stop();
+    await server?.stop();
+  });
+
+  async function open(parameters: Record<string, string> = {}, port: number | string = door.port): Promise<RawClient> {
+    const client = await RawClient.open(port, parameters);
+    clients.push(client);
+    return client;
+  }
+
+  const countOf = (piece: string): number => work.mock.calls.filter(([sql]) => sql.includes(piece)).length;
+
+  /** How often all settings are read after a request. The next one waits until that has ended. */
+  async function fullReadings(session: RawClient, ...request: Buffer[]): Promise<number> {
+    await session.ask(ask('SELECT'));
+    work.mockClear();
+    await session.ask(...request);
+    await session.ask(ask('SELECT'));
+    return countOf(FULL_READING);
+  }
+
+  test.each([
+    'SET statement_timeout = 5000',
+    "SET SESSION timezone TO 'Asia/Tokyo'; SET intervalstyle = iso_8601",
+    "BEGIN; SET work_mem = '5MB'; COMMIT",
+    'RESET work_mem',
+    "SET app.tenant = 'red'",
+    "SELECT set_config('app.tenant', 'red', false)",
+    'DISCARD ALL',
+  ])('reads only what is named after %s', async (sql) => {
+    const session = await open({ application_name: 'named' });
+    expect(await fullReadings(session, ask(sql))).toBe(0);
+    if (!sql.includes(';')) expect(await fullReadings(session, ...extended(sql), sync)).toBe(0);
+  });
+
+  test.each([
+    'RESET ALL',
+    "SELECT set_config('work_mem', '5MB', false)",
+    "BEGIN; SET work_mem = '5MB'; ROLLBACK",
+    "SET work_mem = '5MB'; SELECT 1 / 0",
+    "SET work_mem = '5MB'; DO $$ BEGIN SET lock_timeout = 5000; END $$",
+  ])('reads all settings after %s', async (sql) => {
+    expect(await fullReadings(await open(), ask(sql))).toBe(1);
+  });
+
+  test('a SET that was bound and has not run gives the session nothing', async () => {
+    const session = await open({ user: 'plain' });
+    await session.ask(parse('', "SET log_statement = 'all'"), bind(''), sync);
+    await (await open({ user: 'plain' })).ask(ask('SELECT'));
+    expect(await session.value(STATE)).toBe('plain');
+  });
+
+  test('the setting of an extension goes with its session', async () => {
+    const session = await open();
+    await session.ask(ask("SELECT similarity('a', 'b'); SET pg_trgm.similarity_threshold = 0.5"));
+    expect(await (await open()).value('SHOW pg_trgm.similarity_threshold')).toBe('0.3');
+    expect(await session.value('SHOW pg_trgm.similarity_threshold')).toBe('0.5');
+  });
+
+  test.each([1, 2, 3, 4])(
+    'a session has what PostgreSQL alone would give it, and others have none of it (%i)',
+    async (seed) => {
+      const prng = new Prng(seed);
+      const login = { user: 'plain', database: 'with_function', ...(seed % 2 === 0 && { application_name: 'first' }) };
+      const [session, direct, other] = [await open(login), await open(login, server.socketPath), await open(login)];
+      const untouched = await other.value(STATE);
+      const history: string[] = [];
+      for (let round = 0; round < 120; round += 1) {
+        for (let left = 1 + prng.below(3); left > 0; left -= 1) {
+          const texts = Array.from({ length: 1 + prng.below(2) }, () => prng.pick(CHANGES));
+          const request = prng.chance(0.5) ? [ask(texts.join('; '))] : [...texts.flatMap(extended), sync];
+          history.push(texts.join('; '));
+          await Promise.all([session.ask(...request), direct.ask(...request)]);
+        }
+        await Promise.all([session.ask(ask('COMMIT')), direct.ask(ask('COMMIT'))]);
+        // The pool has one backend, which is cleaned for the other client.
+        expect(await other.value(STATE), history.slice(-6).join('\n')).toBe(untouched);
+        expect(await session.value(STATE), history.slice(-6).join('\n')).toBe(await direct.value(STATE));
+      }
+    },
+  );
+
+  test('the check of log-ins is planned once', async () => {
+    await open();
+    work.mockClear();
+    await Promise.all([open(), open({ user: 'plain' }), open({ database: 'with_function' })]);
+    expect(countOf('has_database_privilege(r.oid')).toBe(0);
+  });
+});
