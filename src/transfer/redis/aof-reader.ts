@@ -28,7 +28,7 @@ export class AofReader {
     const window = this.#window;
     await window.grow();
     if (RDB_START.test(window.bytes.toString('latin1', 0, 6))) {
-      for await (const words of rdbCommands(window)) yield Request.from(words);
+      for await (const commands of rdbCommands(window)) for (const words of commands) yield Request.from(words);
     }
     this.#complete = window.position;
     yield Request.of('SELECT', '0');

@@ -11,10 +11,11 @@ import { AofReplay } from './aof-replay.ts';
 import { isOfStandalone, spansSlots } from './file-origin.ts';
 import { FileWindow } from './file-window.ts';
 import { BATCH_KEYS, PROGRESS_MS, Tally } from './key-copier.ts';
-import { FOREIGN_INDEXES, LEFT_OUT, RDB_START, rdbCommands } from './rdb-commands.ts';
+import { FOREIGN_INDEXES, LEFT_OUT, RDB_START, rdbCommands, rdbRecords } from './rdb-commands.ts';
 import { ScratchMap } from './scratch-map.ts';
 import { createAlias, createIndex } from './search-indexes.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
+import { SlotBatches, type Write } from './slot-batches.ts';
 import { requireSingleEndpoint } from './source.ts';
 import { spreadWarning } from './spread-warning.ts';
 
@@ -92,8 +93,8 @@ class FileImporter {
     this.isRdb = true;
     const window = new FileWindow(handle);
     const databases = new Set<number>();
-    for await (const [name, number] of rdbCommands(window)) {
-      if (name === 'SELECT') databases.add(Number(number));
+    for await (const records of rdbRecords(window)) {
+      for (const record of records) if (record.type === 'database') databases.add(record.number);
     }
     await window.grow();
     const rest = window.bytes.toString('latin1', 0, 64);
@@ -110,7 +111,7 @@ class FileImporter {
         this.reading = part;
         await withInputFile(part, (file) => this.#replay(file, replay, at === increments.length - 1));
       }
-      await this.#load(replay.databases, replay.commands(this.tally));
+      await this.#load(replay.databases, [replay.commands(this.tally)]);
     } finally {
       await replay.close();
     }
@@ -145,26 +146,27 @@ class FileImporter {
     }
   }
 
-  async #load(databases: readonly number[], commands: AsyncIterable<string[]> | Iterable<string[]>): Promise<void> {
+  async #load(
+    databases: readonly number[],
+    parts: AsyncIterable<Iterable<string[]>> | Iterable<Iterable<string[]>>,
+  ): Promise<void> {
     this.#checkDatabases(databases);
     await this.#warnOfSlots(databases);
     this.#print(`${this.#path} is checked; loading it`);
-    let [database, bytes] = [0, 0];
-    const batch: string[][] = [];
-    for await (const words of commands) {
-      if (words[0] === 'SELECT' || batch.length >= BATCH_KEYS || bytes > BATCH_BYTES) {
-        await this.#write(database, batch.splice(0));
-        bytes = 0;
+    let database = 0;
+    const gathered = new SlotBatches();
+    for await (const commands of parts) {
+      for (const words of commands) {
+        if (words[0] === 'SELECT' || gathered.isFull) await this.#writeAll(database, gathered);
+        if (words[0] === 'SELECT') database = Number(words[1]);
+        else if (words[0] === LEFT_OUT) this.tally.fail(words[1] as string, { text: words[2] as string });
+        else if (words[0] === FOREIGN_INDEXES) this.#print(FOREIGN_INDEXES_WARNING);
+        else if (words[0] === 'FT.CREATE') await this.#createIndex(database, words);
+        else if (words[0] === 'FT.ALIASUPDATE') await this.#createAlias(database, words);
+        else gathered.add(words);
       }
-      if (words[0] === 'SELECT') database = Number(words[1]);
-      else if (words[0] === LEFT_OUT) this.tally.fail(words[1] as string, { text: words[2] as string });
-      else if (words[0] === FOREIGN_INDEXES) this.#print(FOREIGN_INDEXES_WARNING);
-      else if (words[0] === 'FT.CREATE') await this.#createIndex(database, words);
-      else if (words[0] === 'FT.ALIASUPDATE') await this.#createAlias(database, words);
-      else if (!isExpiredKey(words)) batch.push(words);
-      for (const word of words) bytes += word.length;
     }
-    await this.#write(database, batch);
+    await this.#writeAll(database, gathered);
   }
 
   async #createIndex(database: number, command: readonly string[]): Promise<void> {
@@ -196,13 +198,24 @@ class FileImporter {
     }
   }
 
-  async #write(database: number, batch: readonly string[][]): Promise<void> {
-    const replies = await this.#target.batch(this.#target.address.database ?? database, batch);
-    for (const [index, words] of batch.entries()) {
+  async #writeAll(database: number, gathered: SlotBatches): Promise<void> {
+    for (const batch of gathered.take()) await this.#write(database, batch);
+  }
+
+  async #write(database: number, batch: readonly Write[]): Promise<void> {
+    const replies = await this.#target.batch(
+      this.#target.address.database ?? database,
+      batch.map(({ words }) => words),
+    );
+    // One key may have failed an MSET, or the user may lack the right to run it.
+    const singly: Write[] = [];
+    for (const [index, { words, merged }] of batch.entries()) {
       const reply = replies[index];
-      if (reply instanceof RespError) this.tally.fail(words.slice(0, 2).join(' '), reply);
-      else this.tally.written += 1;
+      if (!(reply instanceof RespError)) this.tally.written += merged?.length ?? 1;
+      else if (merged === undefined) this.tally.fail(words.slice(0, 2).join(' '), reply);
+      else singly.push(...merged.map((restore) => ({ words: restore })));
     }
+    if (singly.length > 0) await this.#write(database, singly);
     this.#progress(`${this.tally.written} keys written`);
   }
 
@@ -211,9 +224,4 @@ class FileImporter {
     this.#reported_ms = performance.now();
     this.#print(`so far: ${text}`);
   }
-}
-
-/** Restoring one would delete the target's key of that name. */
-function isExpiredKey([name, , expire_ms]: readonly string[]): boolean {
-  return name === 'RESTORE' && expire_ms !== '0' && Number(expire_ms) <= Date.now();
 }

@@ -11,6 +11,9 @@ import {
 import { RdbCutOffError, RdbError } from '../../doors/redis/rdb/rdb-error.ts';
 import type { FileWindow } from './file-window.ts';
 
+/** At a time. More would outlive the young generation of the heap. */
+const RECORDS_MAX = 256;
+
 /** What the first six bytes of an RDB file match. */
 export const RDB_START = /^(REDIS|VALKEY)/;
 
@@ -32,43 +35,60 @@ export function unsupportedType(name: string): string {
 
 export const loadCommand = (code: string): string[] => ['FUNCTION', 'LOAD', 'REPLACE', code];
 
-/** SELECT, and commands that may be repeated. Throws `RdbError`, for a wrong checksum only at the end. */
-export async function* rdbCommands(window: FileWindow): AsyncGenerator<string[]> {
+/** SELECT, and commands that may be repeated, some at a time. Throws as `rdbRecords` does. */
+export async function* rdbCommands(window: FileWindow): AsyncGenerator<string[][]> {
   let expire_ms = 0;
-  for await (const record of recordsOf(window)) {
-    if (record.type === 'database') yield ['SELECT', String(record.number)];
-    else if (record.type === 'expiry') expire_ms = Math.max(1, Math.min(record.moment_ms, Number.MAX_SAFE_INTEGER));
-    else if (record.type === 'library') yield loadCommand(record.code);
-    else if (record.type === 'index') yield record.command ?? [FOREIGN_INDEXES];
-    else if (record.type === 'key' || record.type === 'foreign') {
-      if (record.type === 'key') yield restoreCommand(record.key, expire_ms, record.dump.latin1Slice());
-      else yield [LEFT_OUT, record.key, unsupportedType(record.typeName)];
-      expire_ms = 0;
+  for await (const records of rdbRecords(window)) {
+    const commands: string[][] = [];
+    for (const record of records) {
+      if (record.type === 'database') commands.push(['SELECT', String(record.number)]);
+      else if (record.type === 'expiry') expire_ms = Math.max(1, Math.min(record.moment_ms, Number.MAX_SAFE_INTEGER));
+      else if (record.type === 'library') commands.push(loadCommand(record.code));
+      else if (record.type === 'index') commands.push(record.command ?? [FOREIGN_INDEXES]);
+      else if (record.type === 'key' || record.type === 'foreign') {
+        if (record.type === 'key') commands.push(restoreCommand(record.key, expire_ms, record.dump.latin1Slice()));
+        else commands.push([LEFT_OUT, record.key, unsupportedType(record.typeName)]);
+        expire_ms = 0;
+      }
     }
+    yield commands;
   }
 }
 
-async function* recordsOf(window: FileWindow): AsyncGenerator<FileRecord> {
+/** Some at a time, since a promise for each costs as much as reading it. Throws `RdbError`, for a wrong checksum only at the end. */
+export async function* rdbRecords(window: FileWindow): AsyncGenerator<FileRecord[]> {
   await need(window, HEADER_BYTES);
   const header = window.take(HEADER_BYTES);
   const version = readFileVersion(header);
   let checksum = crc64(header);
   for (;;) {
-    try {
-      const { record, size } = readRecord(window.bytes, version);
-      checksum = crc64(window.take(size), checksum);
-      if (record.type === 'end') break;
-      yield record;
-    } catch (error) {
-      if (!(error instanceof RdbCutOffError)) throw error;
-      await need(window, window.bytes.length + 1);
-    }
+    const { records, size } = wholeRecords(window.bytes, version);
+    checksum = crc64(window.take(size), checksum);
+    if (records.length === 0) await need(window, window.bytes.length + 1);
+    else yield records;
+    if (records.at(-1)?.type === 'end') break;
   }
   if (version < FIRST_VERSION_WITH_CHECKSUM) return;
   await need(window, CHECKSUM_BYTES);
   const stated = window.take(CHECKSUM_BYTES).readBigUInt64LE();
   // 0: written with `rdbchecksum no`.
   if (stated !== 0n && stated !== checksum) throw new RdbError('its checksum is wrong');
+}
+
+/** The first records in `bytes`; none if the first one is cut off. */
+function wholeRecords(bytes: Buffer, version: number): { records: FileRecord[]; size: number } {
+  const records: FileRecord[] = [];
+  let size = 0;
+  try {
+    while (records.length < RECORDS_MAX && records.at(-1)?.type !== 'end') {
+      const read = readRecord(bytes.subarray(size), version);
+      records.push(read.record);
+      size += read.size;
+    }
+  } catch (error) {
+    if (!(error instanceof RdbCutOffError)) throw error;
+  }
+  return { records, size };
 }
 
 async function need(window: FileWindow, size: number): Promise<void> {
