@@ -1,7 +1,7 @@
 /** A statement about single elements of a large collection reads those, and gives what the whole collection would give. */
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
-import { keysRead } from '../routing/keys-read.test-support.ts';
+import { ElementList } from '../rows/row-view.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
 import type { WireClient } from './wire-client.test-support.ts';
 
@@ -35,9 +35,16 @@ beforeAll(async () => {
 afterEach(() => vi.restoreAllMocks());
 afterAll(() => door.stop());
 
-async function expectRows(text: string, rows: readonly string[], keys_max: number): Promise<void> {
-  const { all } = await keysRead(async () => expect(await client.run(text)).toEqual(rows));
-  expect(all, text).toBeLessThanOrEqual(keys_max);
+/** Unlike the keys of transactions, these do not count the background's work. */
+async function elementsRead(work: () => Promise<void>): Promise<number> {
+  const added = vi.spyOn(ElementList.prototype, 'add').mockClear();
+  await work();
+  return added.mock.calls.length;
+}
+
+async function expectRows(text: string, rows: readonly string[], count_max: number): Promise<void> {
+  const count = await elementsRead(async () => expect(await client.run(text)).toEqual(rows));
+  expect(count, text).toBeLessThanOrEqual(count_max);
 }
 
 it.each(PARTITIONS)('selects elements of partition %i by look-ups', async (p) => {
@@ -58,11 +65,11 @@ it('selects an element of each row of the table without walking through the othe
 it('takes the key from a marker, which may be null', async () => {
   const prepared = await client.prepare('SELECT m[?] FROM t WHERE p = 1 AND c = 2');
   if (!('id' in prepared)) throw new Error(prepared.join());
-  const { all } = await keysRead(async () => {
+  const count = await elementsRead(async () => {
     expect((await client.execute(prepared, [Buffer.from([0, 0, 0, 5])])).at(-1)).toBe('= -5');
     expect((await client.execute(prepared, [null])).at(-1)).toBe('= null');
   });
-  expect(all).toBeLessThan(10);
+  expect(count).toBeLessThan(10);
 });
 
 it('reads the whole collection where something else needs it', async () => {
@@ -86,9 +93,9 @@ it('checks a condition on an entry by a look-up, and shows the whole map when it
 it('asks other nodes for whole collections while some may run 0.6', async () => {
   const view = { ...door.router.view(), upgrade: { from: ClusterVersion.v0_6, waitsFor: [] } };
   vi.spyOn(door.router, 'view').mockReturnValue(view);
-  const { most } = await keysRead(async () => {
+  const count = await elementsRead(async () => {
     for (const p of PARTITIONS)
       expect(await client.run(`SELECT m[700] FROM t WHERE p = ${p} AND c = 1`)).toEqual(['= -700']);
   });
-  expect(most).toBeGreaterThan(ELEMENTS);
+  expect(count).toBeGreaterThanOrEqual(ELEMENTS);
 });
