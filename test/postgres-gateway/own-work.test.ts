@@ -139,6 +139,14 @@ describe.skipIf(!hasPostgres)(`the gateway's own work${needsPostgres}`, () => {
     expect(await session.value('SHOW pg_trgm.similarity_threshold')).toBe('0.5');
   });
 
+  test.each(['local.id', 'transaction.id'])('%s, set by a block, goes with its session', async (name) => {
+    const session = await open();
+    const shown = `SELECT coalesce(current_setting('${name}', true), '')`;
+    await session.ask(ask(`DO $$ BEGIN SET ${name} = '7'; END $$`));
+    expect(await (await open()).value(shown)).toBe('');
+    expect(await session.value(shown)).toBe('7');
+  });
+
   test.each([1, 2, 3, 4])(
     'a session has what PostgreSQL alone would give it, and others have none of it (%i)',
     async (seed) => {

@@ -18,6 +18,8 @@ test.each([
   ['UPDATE t\n  -- only the time\n  SET seen = now()', ''],
   ['BEGIN\n  -- for the policies\n  SET app.a = 1; END', 'app.a'],
   ["x := '\n--'; SET app.a = 1", 'app.a'],
+  ['SET local.id = 1; SET transaction.id = 2; SET session.id = 3', 'local.id transaction.id session.id'],
+  ['SET LOCAL local.id = 1; SET TRANSACTION READ ONLY; SET CONSTRAINTS ALL DEFERRED', ''],
   ['CREATE LOCAL TEMPORARY TABLE t ()', 'unmovable'],
 ])('%s may leave: %s', (body, expected) => {
   const { customSettings, ...flags } = possibleStateOf(body);

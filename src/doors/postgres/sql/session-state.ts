@@ -59,7 +59,7 @@ const UNMOVABLE =
 const START = /^|[;$]|\b(?:begin|then|else|loop)\b|(?:\bexecute|\bselect|[(=,])\s*e?['"]/.source;
 /** Also in the middle of an UPDATE: after a comment, or in a piece of a string. There a missing name says nothing. */
 const POSSIBLE_START = /'|\*\/|--[^\n]{0,200}\n/.source;
-const VERB = /\s*(?:re)?set\s+(?!\s|local\b|constraints\b|transaction\b)(?:session\s+)?/.source;
+const VERB = /\s*(?:re)?set\s+(?!\s|(?:local|constraints|transaction)\b(?!\.))(?:session\s+)?/.source;
 const NAME = /("?\w+(?:"?\."?\w+)*(?![\w.%]))/.source;
 const SET = new RegExp(`(?:${START})${VERB}${NAME}?|(?:${POSSIBLE_START})${VERB}${NAME}`, 'gi');
 const SET_CONFIG = /\bset_config"?\s*\(\s*(?:'+([\w.]+)'+(?:::text)?\s*,)?/gi;
