@@ -1,5 +1,5 @@
 /** How many prepared statements are kept. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { Statement, StatementEngine } from './engine.ts';
 import { PreparedStatements, statementId } from './statements.ts';
 
@@ -29,6 +29,17 @@ it('is bounded by what they take, and the newest are there', () => {
     statements.prepare(`SELECT ${i} + 1`, null);
     expect(statements.find(kept)).toBeDefined();
   }
+});
+
+it('counts the slots of a shared plan', () => {
+  const prepareLike = vi.fn((model: Statement) => model);
+  const statements = new PreparedStatements({ ...engine, prepareLike });
+  // The plan of each takes nearly two megabytes.
+  const listing = (i: number): string => `SELECT v FROM t WHERE p IN (${'1,'.repeat(4_000 + i)}1)`;
+  for (let i = 0; i < 100; i += 1) statements.ofText(listing(i), null);
+  for (let i = 99; i >= 0; i -= 1) statements.ofText(listing(i), null);
+  expect(prepareLike.mock.calls.length).toBeGreaterThan(10);
+  expect(prepareLike.mock.calls.length).toBeLessThan(40);
 });
 
 it('has no place for one that would take all of it', () => {

@@ -14,6 +14,8 @@ const STATEMENTS_BYTES_MAX = 64 * 1_024 * 1_024;
 /** A statement with its tree and its plan, measured with batches of literals: beside some objects, so much for each character. */
 const BYTES_PER_CHARACTER = 32;
 const BYTES_PER_STATEMENT = 2_000;
+/** What a literal takes beside its characters, with its slot in a shared plan. */
+const BYTES_PER_SLOT = 400;
 
 /** Longer texts have their values in them, and are not sent twice. */
 const REPEATED_CHARS_MAX = 1_000;
@@ -26,6 +28,7 @@ interface Entry<Kept extends Statement> {
   readonly version: number;
   /** Some clients may have been told of other columns when they prepared it. */
   readonly hasOtherColumns: boolean;
+  readonly bytes: number;
   isUsed: boolean;
 }
 
@@ -65,7 +68,7 @@ export class PreparedStatements {
     const hasOtherColumns =
       known !== undefined &&
       (known.hasOtherColumns || !metadataId(known.statement.result).equals(metadataId(statement.result)));
-    this.#byId.set(key, { statement, keyspace, version: this.#engine.version, hasOtherColumns, isUsed: true });
+    this.#byId.set(key, { statement, keyspace, version: this.#engine.version, hasOtherColumns, bytes, isUsed: true });
     return statement;
   }
 
@@ -92,11 +95,13 @@ export class PreparedStatements {
     const model = this.#current(shapeKey);
     const alike = shape && model && this.#engine.prepareLike(model, text, shape);
     if (alike !== undefined) return alike;
-    const statement = this.#engine.prepare(text, keyspace, model === undefined ? shape : undefined);
+    const newShape = model === undefined ? shape : undefined;
+    const statement = this.#engine.prepare(text, keyspace, newShape);
+    const bytes = bytesOf(text) + (newShape?.literals.length ?? 0) * BYTES_PER_SLOT;
     const key = model === undefined ? (shapeKey ?? textKey) : textKey;
     const { version } = this.#engine;
     if (key !== undefined)
-      this.#byText.set(key, { statement, keyspace, version, hasOtherColumns: false, isUsed: true });
+      this.#byText.set(key, { statement, keyspace, version, hasOtherColumns: false, bytes, isUsed: true });
     return statement;
   }
 
@@ -136,14 +141,14 @@ class BoundedStatements<Kept extends Statement> {
 
   #add(key: string, entry: Entry<Kept>): void {
     this.#entries.set(key, entry);
-    this.#bytes += bytesOf(entry.statement.text);
+    this.#bytes += entry.bytes;
   }
 
   #delete(key: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     this.#entries.delete(key);
-    this.#bytes -= bytesOf(entry.statement.text);
+    this.#bytes -= entry.bytes;
   }
 }
 
