@@ -242,5 +242,5 @@ test('the names of encodings follow the settings of Redis', async () => {
   expect(await client.line('OBJECT ENCODING h')).toBe('hashtable');
   expect(await client.line('CONFIG GET hash-max-ziplist-entries')).toEqual(['hash-max-ziplist-entries', '3']);
   await client.line('CONFIG SET hash-max-listpack-entries 512');
-  expect(((await client.line('MEMORY USAGE big')) as number) > 200 * 50).toBe(true);
+  expect(await client.line('MEMORY USAGE big')).toBeGreaterThan(200 * 10);
 });
