@@ -106,7 +106,8 @@ describe('keys and rows', () => {
 
   test('half a collection is completed if its restore resumes, and removed if that is given up', async () => {
     const node = await startBackupNode();
-    const members = Array.from({ length: 3_000 }, (_, n) => `member ${n}`);
+    // More than a restore sends at once.
+    const members = Array.from({ length: 15_000 }, (_, n) => `member ${n}`.padEnd(100));
     await node.redis.sadd('set', members);
     // In the other tablet.
     await node.redis.set('a', 'value');

@@ -53,7 +53,8 @@ test('a delayed standby is rehearsed with, is given wrong targets, and catches u
   await expect.poll(() => west.redis('GET', 'key'), POLL).toBe('null');
   expect(await west.standby('promote', '--restore-point=newest')).toMatch(/^0 /);
   expect(await west.redis('GETSET', 'key', 'promoted')).toBe('later');
-  await expect.poll(east.findings, POLL).toContain('backup-failing');
+  await expect.poll(() => east.redis('SET', 'key', 'apart'), POLL).toMatch(/^READONLY/);
+  await expect.poll(east.findings, POLL).toContain('standby-stopped');
 });
 
 test('rules for logins are followed and enforced by a standby, and come back with a restore', async () => {

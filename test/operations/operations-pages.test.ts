@@ -163,6 +163,13 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
     expect(await shell.run(`${production.next('Work from another machine')}folkmoot status`)).toContain('db-1');
   });
 
+  test('opens the other doors to a user of Redis, and forms no cluster twice', async () => {
+    await redis("ACL SETUSER cache on '>cache-secret'");
+    await shell.run(security.next('The doors of a user'));
+    expect(await shell.run('folkmoot user list')).not.toContain('only at the door');
+    expect(await shell.run(`${security.next('Forming a cluster').trim()} 2>&1 || true`)).toMatch(/already/);
+  });
+
   test('reaches the admin port with the token', async () => {
     expect(await shell.run(security.next('The admin port'))).toContain('"app"');
   });
