@@ -23,12 +23,22 @@ export interface Run {
   readonly bytes: number;
 }
 
+/** By a run's first byte; 0 for a long run of zeros. Short runs of both kinds alternate, so a branch between them is often mispredicted. */
+const SHORT_LENGTHS = Uint8Array.from({ length: 256 }, (_, first) => {
+  if (first >= 0x80) return (first & 3) + 1;
+  return first < 0x40 ? first + 1 : 0;
+});
+
 /** The run at `at`. A long one that is cut off by the end counts as its first byte says, with zeros behind it. */
 export function runAt(bytes: Uint8Array, at: number): Run {
   const first = bytes[at] as number;
-  if ((first & 0x80) !== 0) return { length: (first & 3) + 1, value: ((first >>> 2) & 0x1f) + 1, bytes: 1 };
-  if ((first & 0x40) === 0) return { length: (first & 0x3f) + 1, value: 0, bytes: 1 };
-  return { length: (((first & 0x3f) << 8) | (bytes[at + 1] ?? 0)) + 1, value: 0, bytes: 2 };
+  const short = SHORT_LENGTHS[first] as number;
+  // One object in one place, which the compiler leaves out in a loop.
+  return {
+    length: short === 0 ? (((first & 0x3f) << 8) | (bytes[at + 1] ?? 0)) + 1 : short,
+    value: (first >>> 7) * (((first >>> 2) & 0x1f) + 1),
+    bytes: short === 0 ? 2 : 1,
+  };
 }
 
 export const SetResult = { unchanged: 0, changed: 1, noRoom: 2, corrupt: 3 } as const;
