@@ -4,7 +4,7 @@
  */
 import { inMulti, type RedisCase, read, write } from './redis-case.ts';
 import type { Words } from './redis-client.ts';
-import { type Family, HASHES, LISTS, PLACES, positionOf, SCORE_END, SETS, ZSETS } from './redis-data.ts';
+import { type Family, HASHES, JOBS, jobOf, LISTS, PLACES, positionOf, SCORE_END, SETS, ZSETS } from './redis-data.ts';
 import { counted, drawn, listOf, nameOf, textOf } from './values.ts';
 
 /** `member` is mostly in the collection. */
@@ -101,6 +101,10 @@ export const COLLECTION_CASES: readonly RedisCase[] = [
     ],
     true,
   ),
+  write('LREM, RPUSH in 100,000 jobs of 520 bytes', { depth: 1, needs: JOBS.needs }, (n) => [
+    ['LREM', JOBS.key(n), 0, jobOf(drawn(n, JOBS.size))],
+    ['RPUSH', JOBS.key(n), jobOf(drawn(n, JOBS.size))],
+  ]),
   ...writes('LPUSH, LTRIM to', LISTS, (key, member, _, size) => [
     ['LPUSH', key, member],
     ['LTRIM', key, 0, size - 1],

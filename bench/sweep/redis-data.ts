@@ -59,6 +59,10 @@ export const HASHES = inThreeSizes('hash', 'HSET', (index) => [nameOf(index), te
 export const SETS = inThreeSizes('set', 'SADD', (index, at) => [memberOf(index, at)]);
 export const ZSETS = inThreeSizes('zset', 'ZADD', (index, at) => [drawn(index, SCORE_END), memberOf(index, at)]);
 export const LISTS = inThreeSizes('list', 'RPUSH', (index) => [nameOf(index)]);
+/** The jobs of a queue, which differ only in their middle. */
+export const jobOf = (index: number): string =>
+  `{"class":"Mailer","queue":"default","id":"${textOf(index, 24)}","args":"${textOf(7, 440)}"}`;
+export const JOBS = collections('jobs', 'RPUSH', 100_000, 1, (index) => [jobOf(index)]);
 
 export const COUNTERS = [100, 20_000].map((size) =>
   collections('{sum}unique', 'PFADD', size, 4, (index, at) => [memberOf(index, at)]),
