@@ -1,6 +1,7 @@
 /** The gateway of the primary's node beside PgBouncer, each with its PostgreSQL server. pgbench sends the statements. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { waitUntil } from '../servers/deployment.ts';
 import { PostgresServers, type Way } from '../servers/postgres.ts';
 import { SqlCluster } from '../sql/cluster.ts';
 import { measure, runClient } from '../sql/pgbench.ts';
@@ -8,6 +9,7 @@ import type { Case, Door, Side } from './door.ts';
 
 const CLIENTS = 4;
 const DATABASE = 'plain';
+const RELOAD_TIMEOUT_MS = 10_000;
 
 interface SqlSide extends Side {
   readonly way: Way;
@@ -52,6 +54,27 @@ function sideOf(name: string, way: Way, folder: string, stop: () => Promise<void
   return { name, way: primary, folder, pids: primary.proxies, untilQuiet, stop };
 }
 
+/** As the gateway does, PgBouncer checks each password by SCRAM against a stored verifier. `folder`: that of `PostgresServers`. */
+async function requireScram({ writer, proxies }: Way, folder: string): Promise<void> {
+  const ask = (sql: string, login = 'dbname=postgres'): Promise<string> =>
+    runClient('psql', writer, ['-XAtc', sql, login]);
+  const users = join(folder, 'users.txt');
+  await ask("ALTER ROLE postgres PASSWORD 'postgres'");
+  writeFileSync(users, await ask(`SELECT format('"%s" "%s"', rolname, rolpassword) FROM pg_authid WHERE rolcanlogin`));
+  appendFileSync(join(folder, 'pgbouncer', 'pgbouncer.ini'), `auth_type = scram-sha-256\nauth_file = ${users}\n`);
+  for (const pid of proxies) process.kill(pid, 'SIGHUP');
+  const accepts = (password: string): Promise<boolean> =>
+    ask('SELECT', `password=${password}`).then(
+      () => true,
+      () => false,
+    );
+  await waitUntil(
+    'SCRAM at PgBouncer',
+    RELOAD_TIMEOUT_MS,
+    async () => !(await accepts('wrong')) && accepts('postgres'),
+  );
+}
+
 export const sqlDoor: Door<SqlSide> = {
   measures: ['The gateway', 'With PostgreSQL'],
   cases: [
@@ -76,6 +99,8 @@ export const sqlDoor: Door<SqlSide> = {
     const servers = new PostgresServers(folder);
     await servers.startPrimary();
     await servers.startStandbys();
-    return sideOf('PgBouncer', await servers.pgbouncer(), `${folder}-scripts`, () => servers.stop());
+    const way = await servers.pgbouncer();
+    await requireScram(way, folder);
+    return sideOf('PgBouncer', way, `${folder}-scripts`, () => servers.stop());
   },
 };
