@@ -73,8 +73,8 @@ describe.skipIf(!hasPostgres)(`claimed backends${needsPostgres}`, () => {
     await begin('SELECT');
     for (let count = 0; count < 3; count++) await served('postgres');
     await expect.poll(() => door.poolRows()[0]?.clientsActive, WAIT).toBe(0);
-    const asked = vi.spyOn(Line.prototype, 'ask');
+    const asked = vi.spyOn(Line.prototype, 'run');
     await door.quiesce(WAIT.timeout);
-    expect(asked.mock.calls.filter(([, sql]) => sql.includes('EXECUTE question'))).toHaveLength(1);
+    expect(asked.mock.calls).toHaveLength(1);
   });
 });

@@ -72,9 +72,12 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
     await arrive();
     await client.query('SELECT');
     const asked = vi.spyOn(Line.prototype, 'ask');
-    onTestFinished(() => asked.mockRestore());
+    const run = vi.spyOn(Line.prototype, 'run');
+    onTestFinished(() => {
+      for (const spy of [asked, run]) spy.mockRestore();
+    });
     for (let count = 0; count < 20; count++) await client.query('SELECT ST_Point(1, 2)');
-    expect(asked.mock.calls.filter(([, sql]) => /EXECUTE question|emit_message/.test(sql)).length).toBe(0);
+    expect(asked.mock.calls.filter(([, sql]) => sql.includes('emit_message')).length + run.mock.calls.length).toBe(0);
   });
 
   test('its clients wait until the new group has opened it', async () => {

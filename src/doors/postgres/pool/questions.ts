@@ -11,17 +11,16 @@ import { assert } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import type { GatewayLimits } from '../limits.ts';
-import { fieldOf } from '../protocol/messages.ts';
+import { fieldOf, NO_TEXT, parseMessage, runMessages, SYNC } from '../protocol/messages.ts';
 import type { PostgresServers } from '../servers.ts';
 import { ownSession } from './own-session.ts';
 import type { Routes } from './routes.ts';
-import { type Rows, ServerConnection } from './server-connection.ts';
+import { type Rows, ServerConnection, type WorkDone } from './server-connection.ts';
 
 /** Every server has this database, and a superuser of the same name. */
 export const OWN_DATABASE = 'postgres';
 const CONFIRM_MS = 3_000;
-/** Runs the query that a line has prepared. Its arguments may follow. */
-export const PREPARED = 'EXECUTE question';
+const PREPARED = 'question';
 
 /** `rows` is null after an error, a timeout or the loss of the connection. `error` is the ErrorResponse, if there was one. */
 export type Answered = (rows: Rows | null, error?: Buffer) => void;
@@ -41,9 +40,12 @@ interface LineOptions {
   /** Close a line to a user's database after its answer, or it would be in the way of DROP DATABASE. */
   readonly database?: string;
   readonly settings?: Readonly<Record<string, string>>;
-  /** Each connection plans this query once, and a question runs it by `PREPARED`. */
+  /** Each connection plans this query once, for `Line.run`. */
   readonly prepared?: string;
 }
+
+/** `isFirst`: the connection has been asked nothing yet. */
+type Send = (connection: ServerConnection, answered: WorkDone, isFirst: boolean) => void;
 
 interface OpenLines {
   readonly lines: Set<Line>;
@@ -123,13 +125,20 @@ export class Line {
 
   /** `hidden` is what `HIDDEN_VALUE` stands for. */
   ask(node: NodeId, sql: string, done: Answered, hidden?: string): void {
-    assert(!this.isAsking, 'a line takes one question at a time');
-    if (!this.leadsTo(node)) this.close();
-    this.#done = done;
-    this.#askedAt_ms = this.#host.clock.monotonic_ms();
-    if (this.#open?.isEnded) queueMicrotask(() => this.close());
-    else if (this.#connection === null) this.#connect(node, sql, hidden);
-    else this.#send(this.#connection, sql, hidden);
+    this.#begin(node, done, (connection, answered) => connection.work(sql, answered, hidden));
+  }
+
+  /** Runs the prepared query once for each list of values. SQL's EXECUTE would cost PostgreSQL a fifth more. */
+  run(node: NodeId, lists: readonly (readonly string[])[], done: Answered): void {
+    this.#begin(node, done, (connection, answered, isFirst) => {
+      const parse = isFirst
+        ? [parseMessage(PREPARED, Buffer.concat([Buffer.from(this.#options.prepared ?? ''), NO_TEXT]))]
+        : [];
+      connection.request(
+        Buffer.concat([...parse, ...lists.map((values) => runMessages(PREPARED, values)), SYNC]),
+        answered,
+      );
+    });
   }
 
   /** As `ask`, but rejects with PostgreSQL's message. */
@@ -149,30 +158,39 @@ export class Line {
     this.#answer(null);
   }
 
-  #connect(node: NodeId, sql: string, hidden: string | undefined): void {
+  #begin(node: NodeId, done: Answered, send: Send): void {
+    assert(!this.isAsking, 'a line takes one question at a time');
+    if (!this.leadsTo(node)) this.close();
+    this.#done = done;
+    this.#askedAt_ms = this.#host.clock.monotonic_ms();
+    if (this.#open?.isEnded) queueMicrotask(() => this.close());
+    else if (this.#connection === null) this.#connect(node, send);
+    else this.#send(this.#connection, send, false);
+  }
+
+  #connect(node: NodeId, send: Send): void {
     const { routes, servers, now_ms } = this.#host;
-    const { database = OWN_DATABASE, settings = {}, prepared } = this.#options;
-    const first = prepared === undefined ? sql : `PREPARE question AS ${prepared}; ${sql}`;
+    const { database = OWN_DATABASE, settings = {} } = this.#options;
     const atStart = new Map([...ownSession(routes), ...Object.entries(settings)]);
     const place = { node, epoch: routes.epoch, user: OWN_DATABASE, database, atStart };
     const closed = (): void => {
       if (connection === this.#connection) this.close();
     };
-    const owner = { opened: (): void => this.#send(connection, first, hidden), failed: closed, closed };
+    const owner = { opened: (): void => this.#send(connection, send, true), failed: closed, closed };
     const connection = new ServerConnection(owner, place, servers.connect(node), now_ms);
     this.#connection = connection;
     this.#open?.lines.add(this);
   }
 
-  #send(connection: ServerConnection, sql: string, hidden: string | undefined): void {
+  #send(connection: ServerConnection, send: Send, isFirst: boolean): void {
     const answered = (error: Buffer | null, rows: Rows): void => {
       if (connection.isClosed) return;
       const { isQuiet } = connection;
-      // What has failed may be the PREPARE.
+      // What has failed may be the Parse.
       if (!isQuiet || (error !== null && this.#options.prepared !== undefined)) this.#disconnect();
       this.#answer(error === null && isQuiet ? rows : null, error ?? undefined);
     };
-    connection.work(sql, answered, hidden);
+    send(connection, answered, isFirst);
   }
 
   #disconnect(): void {

@@ -118,7 +118,7 @@ export interface ConnectionOwner {
 }
 
 export type Rows = readonly (readonly (string | null)[])[];
-type WorkDone = (error: Buffer | null, rows: Rows) => void;
+export type WorkDone = (error: Buffer | null, rows: Rows) => void;
 
 type State =
   | { readonly name: 'opening' | 'ready' | 'closed' }
@@ -253,9 +253,24 @@ export class ServerConnection {
    * `hidden`: what `HIDDEN_VALUE` stands for. It stays in the session, so no client may ever get this connection.
    */
   work(sql: string, done: WorkDone, hidden?: string): void {
-    if (hidden === undefined) this.#request(query(sql), done);
+    if (hidden === undefined) this.request(query(sql), done);
     // Not in one piece: after a failure the query would read an earlier value.
-    else this.#request(setHiddenValue(hidden), (error) => (error === null ? this.work(sql, done) : done(error, [])));
+    else this.request(setHiddenValue(hidden), (error) => (error === null ? this.work(sql, done) : done(error, [])));
+  }
+
+  /** As `work`, for messages that PostgreSQL answers with one ReadyForQuery. */
+  request(message: Buffer, done: WorkDone): void {
+    if (this.isClosed) {
+      queueMicrotask(() => done(NO_WORDS, []));
+      return;
+    }
+    assert(this.#state === READY && this.pipeline.isQuiet, 'the gateway asks only while nothing is owed');
+    this.#state = { name: 'working', done, rows: [] };
+    this.#error = null;
+    // PostgreSQL drops the statement without a name at a simple query.
+    this.unnamed = null;
+    this.#reader.sizes = WORK_SIZES;
+    writeTo(this.stream, message);
   }
 
   changeSettings(settings: SessionSettings, done: (error: Buffer | null) => void): void {
@@ -323,20 +338,6 @@ export class ServerConnection {
     this.settings = settings;
     this.usedBy = null;
     this.marks &= OUTLAST_CLEANING;
-  }
-
-  #request(message: Buffer, done: WorkDone): void {
-    if (this.isClosed) {
-      queueMicrotask(() => done(NO_WORDS, []));
-      return;
-    }
-    assert(this.#state === READY && this.pipeline.isQuiet, 'the gateway asks only while nothing is owed');
-    this.#state = { name: 'working', done, rows: [] };
-    this.#error = null;
-    // PostgreSQL drops the statement without a name at a simple query.
-    this.unnamed = null;
-    this.#reader.sizes = WORK_SIZES;
-    writeTo(this.stream, message);
   }
 
   #onData(chunk: Buffer): void {

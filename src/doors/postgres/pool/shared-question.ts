@@ -4,7 +4,7 @@
  */
 import type { NodeId } from '../../../cluster/view.ts';
 import type { PoolContext } from './pool-context.ts';
-import { type Line, PREPARED } from './questions.ts';
+import type { Line } from './questions.ts';
 
 const TIMEOUT_MS = 2_000;
 /** The share of the latest round trip in the average. */
@@ -55,7 +55,7 @@ export class SharedQuestion {
     const askers = waiting.splice(0);
     const isPrepared = line.leadsTo(node);
     const askedAt_ms = clock.monotonic_ms();
-    line.ask(node, PREPARED, (rows) => {
+    line.run(node, [[]], (rows) => {
       if (rows === null) askers.push(...waiting.splice(0));
       else if (isPrepared) this.roundTrip_ms += LATEST_WEIGHT * (clock.monotonic_ms() - askedAt_ms - this.roundTrip_ms);
       if (waiting.length > 0) this.#send(queue);

@@ -14,6 +14,8 @@ export const ANSWER_PLAIN = Buffer.from('N');
 export const FLUSH = message(Client.flush);
 /** Closes a statement that nobody has. */
 export const CLOSE_NOTHING = closeMessage('S_folkmoot_nothing');
+const EXECUTE_UNNAMED = message(Client.execute, Buffer.alloc(5));
+const NO_FORMATS = Buffer.alloc(2);
 
 export function message(type: number, ...parts: readonly Buffer[]): Buffer {
   let length = HEADER_BYTES;
@@ -77,6 +79,13 @@ export function parseMessage(name: string, body: Buffer): Buffer {
   return message(Client.parse, text(name), body);
 }
 
+/** Bind and Execute of a prepared statement in the portal without a name, with values and rows as text. */
+export function runMessages(name: string, values: readonly string[] = []): Buffer {
+  // As in `functionCall`.
+  const bind = message(Client.bind, text(`\0${name}`), int32(values.length), ...values.flatMap(sized), NO_FORMATS);
+  return Buffer.concat([bind, EXECUTE_UNNAMED]);
+}
+
 /** Closes a prepared statement. */
 export function closeMessage(name: string): Buffer {
   return message(Client.close, text(`S${name}`));
@@ -88,9 +97,8 @@ export function query(sql: string): Buffer {
 
 /** A call of a function, with arguments and result as text. */
 export function functionCall(id: number, ...values: readonly string[]): Buffer {
-  const given = values.flatMap((value) => [int32(Buffer.byteLength(value)), Buffer.from(value)]);
   // Two numbers of 16 bits: no format codes, and so many arguments.
-  return message(Client.functionCall, int32(id), int32(values.length), ...given, Buffer.alloc(2));
+  return message(Client.functionCall, int32(id), int32(values.length), ...values.flatMap(sized), NO_FORMATS);
 }
 
 export function startup(parameters: Readonly<Record<string, string>>): Buffer {
@@ -151,6 +159,10 @@ export function rowOf(bytes: Buffer, start: number): (string | null)[] {
 
 function text(value: string): Buffer {
   return Buffer.from(`${value}\0`);
+}
+
+function sized(value: string): Buffer[] {
+  return [int32(Buffer.byteLength(value)), Buffer.from(value)];
 }
 
 function int32(value: number): Buffer {

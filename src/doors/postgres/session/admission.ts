@@ -6,9 +6,8 @@
 import type { NodeId } from '../../../cluster/view.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
-import { type Line, PREPARED } from '../pool/questions.ts';
+import type { Line } from '../pool/questions.ts';
 import type { Revocations } from '../roles/revocations.ts';
-import { literal } from './settings.ts';
 
 export interface Admission {
   /** Also when the role or the database is not there, which PostgreSQL is left to say. */
@@ -94,7 +93,8 @@ export class Admissions {
     if (node === 0 || this.#failed.has(node) || applicants.length === 0) return;
     this.#isAsking = true;
     const pairs = [...new Set(applicants.map(pairOf))];
-    this.#line.ask(node, pairs.map((pair) => `${PREPARED}(${pair})`).join('; '), (rows) => {
+    const values = pairs.map((pair) => pair.split('\0'));
+    this.#line.run(node, values, (rows) => {
       if (rows === null) this.#failed.add(node);
       else {
         const found = new Map(rows.map((row, index) => [pairs[index], admissionOf(row)]));
@@ -110,24 +110,27 @@ export class Admissions {
   }
 }
 
+/** No name has a NUL. */
 function pairOf({ user, database }: Applicant): string {
-  return `${literal(user)}::name, ${literal(database)}::name`;
+  return `${user}\0${database}`;
 }
 
 /**
  * A row's xmin also tells of a change that was taken back, during which a backend may have started. The stamp is a digest:
- * an answer that is too long for one role would fail for all that are asked for with it.
+ * an answer that is too long for one role would fail for all that are asked for with it. Its rows are not sorted, which is dear: another
+ * order only makes a pool renew its backends once.
+ *
+ * Where `pg_database` has no `dathasloginevt`, before PostgreSQL 17, the name stands for the column of `older`.
  */
 const ADMISSION = `SELECT has_database_privilege(r.oid, d.oid, 'CONNECT'), CASE WHEN NOT r.rolsuper THEN d.datconnlimit END,
-    sha256(convert_to(concat(r.oid, ' ', r.xmin, ' ', d.oid, ' ', d.datallowconn,
-      ARRAY(SELECT concat(s.setrole, ' ', s.setdatabase, ' ', s.xmin) FROM pg_db_role_setting s
-        WHERE s.setrole IN (0, r.oid) AND s.setdatabase IN (0, d.oid) ORDER BY 1),
-      ARRAY(WITH RECURSIVE groups(id, version) AS (SELECT r.oid, '' UNION
-          SELECT m.roleid, m.xmin::text FROM pg_auth_members m JOIN groups ON m.member = groups.id)
-        SELECT version FROM groups ORDER BY 1)), 'UTF8')), NOT d.datallowconn,
-    pg_conf_load_time(), to_json(d) ->> 'dathasloginevt'
-    FROM (VALUES ($1::name, $2::name)) asked(role, database)
-      LEFT JOIN pg_authid r ON r.rolname = asked.role LEFT JOIN pg_database d ON d.datname = asked.database`;
+    hashtextextended(concat_ws(' ', r.oid, r.xmin, d.oid, d.datallowconn,
+      ARRAY(SELECT s.xmin FROM pg_db_role_setting s WHERE s.setrole IN (0, r.oid) AND s.setdatabase IN (0, d.oid)),
+      ARRAY(WITH RECURSIVE groups(id, version) AS (SELECT r.oid, r.xmin UNION
+          SELECT m.roleid, m.xmin FROM pg_auth_members m JOIN groups ON m.member = groups.id)
+        SELECT version FROM groups)), 0), NOT d.datallowconn,
+    pg_conf_load_time(), d.dathasloginevt
+    FROM (SELECT false AS dathasloginevt) older LEFT JOIN pg_authid r ON r.rolname = $1::name
+      LEFT JOIN LATERAL (SELECT oid, datconnlimit, datallowconn, dathasloginevt FROM pg_database WHERE datname = $2::name) d ON true`;
 
 function admissionOf([mayConnect, limit, stamp, isClosed, configuredAt, hasLoginTrigger]: readonly (
   | string
@@ -140,6 +143,6 @@ function admissionOf([mayConnect, limit, stamp, isClosed, configuredAt, hasLogin
     sessions_max: sessions_max < 0 ? null : sessions_max,
     stamp: stamp ?? '',
     configuredAt: configuredAt ?? '',
-    hasLoginTrigger: hasLoginTrigger === 'true',
+    hasLoginTrigger: hasLoginTrigger === 't',
   };
 }
