@@ -140,3 +140,10 @@ describe('what a statement does beside its transaction', () => {
     );
   });
 });
+
+test('a short text is analysed once, unless it may have a password', () => {
+  const read = (sql: string): unknown => effectsOf(Buffer.from(sql), 0, sql.length);
+  expect(read('SET work_mem = 100')).toBe(read('SET work_mem = 100'));
+  for (const sql of ["ALTER ROLE anna PASSWORD 'secret'", `SET app.note = '${'x'.repeat(300)}'`])
+    expect(read(sql)).not.toBe(read(sql));
+});

@@ -24,12 +24,28 @@ CLASSES['/'.charCodeAt(0)] = Class.slash;
 CLASSES['$'.charCodeAt(0)] = Class.dollar;
 CLASSES[';'.charCodeAt(0)] = Class.semicolon;
 
+/** Programs send the same SET or `set_config` with each of their requests. A longer text mostly has values in it, and does not come again. */
+const REMEMBERED_LENGTH_MAX = 256;
+const REMEMBERED_MAX = 500;
+const remembered = new Map<string, Effects | null>();
+
 /** Null: nothing. The text begins at `start` and ends before `end`. */
 export function effectsOf(bytes: Buffer, start: number, end: number): Effects | null {
   const kinds = kindsIn(bytes, start, end);
   if (kinds === 0) return null;
   if (kinds === Word.commits) return COMMITS;
-  return analyse(bytes.toString('utf8', start, end));
+  const sql = bytes.toString('utf8', start, end);
+  return sql.length > REMEMBERED_LENGTH_MAX ? analyse(sql) : analyseOnce(sql);
+}
+
+function analyseOnce(sql: string): Effects | null {
+  const known = remembered.get(sql);
+  if (known !== undefined) return known;
+  const effects = analyse(sql);
+  if (remembered.size >= REMEMBERED_MAX) remembered.clear();
+  // A definition may have a password in it.
+  if (!effects?.definitions.length) remembered.set(sql, effects);
+  return effects;
 }
 
 /**
