@@ -4,6 +4,7 @@ import { Prng } from '../../src/base/prng.ts';
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
 import { ServerConnection } from '../../src/doors/postgres/pool/server-connection.ts';
+import { Client } from '../../src/doors/postgres/protocol/codes.ts';
 import { ask, bind, execute, parse, RawClient, sync } from '../../src/doors/postgres/raw-client.test-support.ts';
 import {
   hasPostgres,
@@ -11,6 +12,9 @@ import {
   RealServer,
   TestServers,
 } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { CommandTracker } from '../../src/doors/postgres/session/command-tracker.ts';
+import { MAKE_CLEAN } from '../../src/doors/postgres/session/settings.ts';
+import { NEUTRAL_SETTINGS } from '../../src/doors/postgres/sql/routines.ts';
 
 const FULL_READING = "pg_settings WHERE source = 'session' AND name NOT IN";
 /** A setting that the session has not set must not travel with it either, so the source counts. */
@@ -23,6 +27,11 @@ const CHANGES = [
   "SET work_mem = '4MB'",
   "SET work_mem = '5MB'",
   "SET work_mem = 'wrong'",
+  'SET work_mem = 8192',
+  "SET work_mem = '0777'",
+  'SET enable_sort TO false',
+  'SET default_text_search_config = german',
+  "SET search_path = 'user'",
   "SET sort_mem = '6MB'",
   "SET LOCAL work_mem = '7MB'",
   'SET work_mem TO DEFAULT',
@@ -125,6 +134,95 @@ describe.skipIf(!hasPostgres)(`the gateway's own work${needsPostgres}`, () => {
     expect(await fullReadings(await open(), ask(sql))).toBe(1);
   });
 
+  /** The gateway's own queries on backends of clients, up to the end of one more statement. */
+  async function ownQueries(session: RawClient, act: () => Promise<unknown>): Promise<string[]> {
+    await session.ask(ask('SELECT'));
+    work.mockClear();
+    await act();
+    await session.ask(ask('SELECT'));
+    // The survey of functions goes by the clock.
+    return work.mock.calls
+      .filter(
+        ([sql], at) =>
+          (work.mock.contexts[at] as ServerConnection).user === 'plain' && !sql.startsWith(NEUTRAL_SETTINGS),
+      )
+      .map(([sql]) => sql);
+  }
+
+  test.each([
+    ['SET statement_timeout = 5000', 'statement_timeout', '5s'],
+    ["SET lock_timeout = 1; SET SESSION lock_timeout TO '2min'", 'lock_timeout', '2min'],
+    ['SET enable_sort = FALSE', 'enable_sort', 'off'],
+    ["SET TIME ZONE 'asia/tokyo'", 'timezone', 'Asia/Tokyo'],
+    ["SET application_name = 'job 17'", 'application_name', 'job 17'],
+    ["SET work_mem = '5MB'; RESET work_mem", 'work_mem', '4MB'],
+  ])('asks nothing after %s', async (sql, name, value) => {
+    const [session, other] = [await open({ user: 'plain' }), await open({ user: 'plain' })];
+    const usual = await other.value(`SHOW ${name}`);
+    expect(await ownQueries(session, () => session.ask(ask(sql)))).toEqual([]);
+    expect(await other.value(`SHOW ${name}`)).toBe(usual);
+    expect(await session.value(`SHOW ${name}`)).toBe(value);
+  });
+
+  test.each([
+    "SET default_tablespace = ''",
+    "SET work_mem = '0777'",
+    "SET lc_time = E'\\x43'",
+    "SET work_mem = '5MB'; SELECT",
+    "SET work_mem = '5MB'; SET work_mem = 7000.5",
+    'SET temp_tablespaces = pg_default',
+    'SET default_text_search_config = german',
+  ])('asks for the value after %s', async (sql) => {
+    const session = await open({ user: 'plain' });
+    expect(await ownQueries(session, () => session.ask(ask(sql)))).toEqual([expect.stringMatching(/^SHOW /)]);
+  });
+
+  test('DISCARD ALL and the settings of the log-in are one request, whose answers are those of PostgreSQL', async () => {
+    const login = { user: 'plain', application_name: 'first', work_mem: '6MB' };
+    const [session, direct] = [await open(login), await open(login, server.socketPath)];
+    const requests = vi.spyOn(CommandTracker.prototype, 'repair');
+    for (const texts of [
+      ['DISCARD ALL'],
+      ["SET application_name = 'later'; SET work_mem = '7MB'", 'DISCARD ALL;'],
+      ["SET work_mem = '7MB'", 'DISCARD ALL wrong'],
+      ['BEGIN', 'DISCARD ALL', 'ROLLBACK'],
+      ['DISCARD ALL; SELECT'],
+    ]) {
+      for (const text of texts) expect(await session.ask(ask(text)), text).toBe(await direct.ask(ask(text)));
+      expect(await session.ask(bind(''), sync)).toBe(await direct.ask(bind(''), sync));
+      expect(await session.value(STATE)).toBe(await direct.value(STATE));
+    }
+    expect(requests.mock.results.filter(({ value }) => value)).toEqual([]);
+    requests.mockRestore();
+  });
+
+  /** Until its backend has been cleaned. */
+  async function leave(session: RawClient): Promise<void> {
+    await session.ask(ask('SELECT'));
+    work.mockClear();
+    session.close();
+    await vi.waitFor(() => expect(countOf(MAKE_CLEAN)).toBe(1), 10_000);
+  }
+
+  test('a client that connects as the last one did finds its settings there, and no others', async () => {
+    const login = { user: 'plain', application_name: 'web', timezone: 'Asia/Tokyo' };
+    const first = await open(login);
+    await first.ask(ask("SET application_name = 'changed'; SET work_mem = '5MB'; SET ROLE helper"));
+    await leave(first);
+    work.mockClear();
+    const second = await open(login);
+    expect(await second.value(STATE)).toBe('plain TimeZone=Asia/Tokyo application_name=web');
+    expect(countOf('SET "application_name"')).toBe(0);
+    await leave(second);
+    expect(await (await open({ user: 'plain' })).value(STATE)).toBe('plain');
+  });
+
+  test('a DateStyle that names no order does not get that of the last client', async () => {
+    await leave(await open({ user: 'plain', datestyle: 'SQL, YMD' }));
+    await open({ user: 'plain', datestyle: 'SQL, DMY' });
+    expect(await (await open({ user: 'plain', datestyle: 'ISO' })).value('SHOW datestyle')).toBe('ISO, MDY');
+  });
+
   test('a SET that was bound and has not run gives the session nothing', async () => {
     const session = await open({ user: 'plain' });
     await session.ask(parse('', "SET log_statement = 'all'"), bind(''), sync);
@@ -172,8 +270,10 @@ describe.skipIf(!hasPostgres)(`the gateway's own work${needsPostgres}`, () => {
 
   test('the check of log-ins is planned once', async () => {
     await open();
-    work.mockClear();
+    const request = vi.spyOn(ServerConnection.prototype, 'request');
     await Promise.all([open(), open({ user: 'plain' }), open({ database: 'with_function' })]);
-    expect(countOf('has_database_privilege(r.oid')).toBe(0);
+    const checks = request.mock.calls.map(([bytes]) => bytes).filter((bytes) => bytes.includes('question'));
+    request.mockRestore();
+    expect(new Set(checks.map(([type]) => type))).toEqual(new Set([Client.bind]));
   });
 });

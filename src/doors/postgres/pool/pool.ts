@@ -284,14 +284,14 @@ export class Pool implements ConnectionOwner {
   }
 
   /** What a client has left on connections that nobody uses now, as locks that a function has taken, is not kept for the next one. */
-  clientGone(client: ClientIdentity): void {
+  clientGone(client: ClientIdentity, atStart: SessionSettings): void {
     for (const connection of this.#idle.filter(({ usedBy }) => usedBy === client)) {
       // Closing one serves the queue, which may take the next.
       const at = this.#idle.indexOf(connection);
       if (at < 0) continue;
       this.#idle.splice(at, 1);
       if (connection.has(ENDS_WITH_CLIENT)) connection.close();
-      else this.makeClean(connection);
+      else this.makeClean(connection, atStart.ofDrivers);
     }
   }
 
@@ -308,9 +308,9 @@ export class Pool implements ConnectionOwner {
     }
   }
 
-  /** Gives it back with nothing of a client left on it but prepared statements. */
-  makeClean(connection: ServerConnection): void {
-    connection.makeClean(SessionSettings.none, (error) => {
+  /** Gives it back with nothing of a client left on it but prepared statements. `expected`: the settings that its next client is likely to want. */
+  makeClean(connection: ServerConnection, expected = SessionSettings.none): void {
+    connection.makeClean(expected, (error) => {
       if (error === null) this.giveBack(connection);
       else connection.destroy();
     });

@@ -616,7 +616,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     this.listening.unlistenAll();
     this.#claim.suspend();
     this.#host.closed(this);
-    this.pool.clientGone(this.identity);
+    this.pool.clientGone(this.identity, this.reader.atStart);
     if (connection === null || connection.isClosed) return;
     if (disposal === 'cancelAndDestroy') this.#host.cancelOn(connection, () => undefined);
     if (disposal === 'clean' || disposal === 'discard') this.pool.release(connection, disposal === 'discard');

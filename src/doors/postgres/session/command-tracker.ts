@@ -18,6 +18,7 @@ import { Client } from '../protocol/codes.ts';
 import { closeMessage, message, NO_TEXT, parseMessage, query, SYNC } from '../protocol/messages.ts';
 import { ALL, type Command, type PlacedCommand } from '../sql/commands.ts';
 import { Leaves } from '../sql/session-state.ts';
+import { discardRequest } from './discard-request.ts';
 import type { SessionChannels } from './session-channels.ts';
 import type { SessionMachine } from './session-machine.ts';
 import { readCommitted, SessionSettings } from './settings.ts';
@@ -62,6 +63,8 @@ export class CommandTracker {
   readonly #awaited: Command[] = [];
   /** Statements that set what a command has reset, and have not run yet; '' for none. */
   #owed = '';
+  /** The DISCARD ALL under way has those statements behind it already. */
+  #isRepairSent = false;
   /** The backend has an empty statement under each of these names of the client's, for a DEALLOCATE to find. */
   readonly #standIns = new Set<string>();
   /** What has been put behind RESETs since a command last found all answered. */
@@ -114,6 +117,8 @@ export class CommandTracker {
     isWhole: boolean,
   ): Buffer | null {
     const { pipeline } = to;
+    const discard = isWhole ? this.#discardWithRepair(to, text, commands) : null;
+    if (discard !== null) return discard;
     for (const { command } of commands) this.#makeStandIn(to, out, command);
     // After a cancel in those, PostgreSQL would pass over the query. But a Sync must not commit what the client has left open.
     if (this.#standIns.size > 0 && !pipeline.isUnsynced) {
@@ -149,6 +154,19 @@ export class CommandTracker {
     if (insertions.length === 0) return null;
     pipeline.expect({ kind: 'insertions', insertions });
     return queryWith(text, insertions);
+  }
+
+  /** Null unless the query is a DISCARD ALL that can take its repair along. No answer to the repair is expected, since none is looked at. */
+  #discardWithRepair(to: ServerConnection, text: Buffer, [first]: readonly PlacedCommand[]): Buffer | null {
+    if (first?.command.kind !== 'discard' || !first.isAlone || !to.isQuiet) return null;
+    const request = discardRequest(text, this.#session.reader.atStart);
+    if (request === null) return null;
+    this.#isRepairSent = true;
+    to.unnamed = OWN_UNNAMED;
+    to.pipeline.expect(Expect.doneUnseen);
+    to.pipeline.expect(Expect.doneUnseen);
+    this.#expect(to, first.command);
+    return request;
   }
 
   /** Sends the client's Execute of a command. */
@@ -210,7 +228,7 @@ export class CommandTracker {
         break;
       case 'set':
       case 'reset':
-        this.#session.reader.changes.completed(command.kind, command.name);
+        this.#session.reader.changes.completed(command);
         break;
       case 'other':
         break;
@@ -253,6 +271,7 @@ export class CommandTracker {
     connection.settings = reader.atStart;
     this.#owed = readCommitted(reader.atStart.changeFrom(SessionSettings.none));
     this.isDiscarding = this.#owed !== '';
+    this.isRepairing = this.#isRepairSent;
   }
 
   /**
@@ -279,6 +298,7 @@ export class CommandTracker {
 
   /** At each ReadyForQuery. */
   requestEnded(): void {
+    this.#isRepairSent = false;
     if (!this.isRepairing) return;
     this.isRepairing = false;
     this.isDiscarding = false;

@@ -93,6 +93,13 @@ const AT_START = new Set([
   'session_preload_libraries',
 ]);
 
+/** By what PostgreSQL reports, which is the same for most clients. */
+const greetings = new WeakMap<SessionSettings, Buffer>();
+
+function statusOf({ values }: SessionSettings): Buffer {
+  return Buffer.concat([...values].map(([name, value]) => parameterStatus(name, value)));
+}
+
 export class Login {
   readonly #host: LoginContext;
   readonly #kind: PoolKind;
@@ -513,10 +520,11 @@ export class Login {
   #run(words: Buffer[], database: DatabaseGateway, start: SessionStart): void {
     const session = new ClientSession(database, start);
     // The server of a demoted cluster is a primary for the sake of its backup. libpq must not choose it as one.
-    const { refusesWrites } = database.routes;
-    for (const [name, value] of start.reported.values)
-      words.push(parameterStatus(name, refusesWrites && name === 'in_hot_standby' ? 'on' : value));
-    words.push(backendKeyData(start.processId, start.key), READY_IDLE);
+    const { reported } = start;
+    const told = database.routes.refusesWrites
+      ? SessionSettings.of(new Map(reported.values).set('in_hot_standby', 'on'))
+      : reported;
+    words.push(greetings.getOrInsertComputed(told, statusOf), backendKeyData(start.processId, start.key), READY_IDLE);
     this.#socket.write(Buffer.concat(words));
     this.#unlisten();
     this.#done();

@@ -1,13 +1,13 @@
 /**
  * What a session has set. To read that from its backend, instead of following the statements, makes rollbacks, SET LOCAL and
  * functions right by themselves. PostgreSQL builds a row for each of its settings to answer that, so where all changes have
- * names (named-changes.ts), only those are read.
+ * names (named-changes.ts), only those are read, and none that PostgreSQL reports by itself or that a SET has plainly stated.
  */
 import { Mark } from '../pool/backend-marks.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
-import { keepsCommitsSafe } from '../sql/commit-level.ts';
+import { keepsCommitsSafe, SYNCHRONOUS_COMMIT } from '../sql/commit-level.ts';
 import { READ_ONLY_DEFAULT } from '../sql/read-only.ts';
 import { Leaves } from '../sql/session-state.ts';
 import type { Effects } from '../sql/statement-effects.ts';
@@ -15,10 +15,11 @@ import { NamedChanges, type NamedSettings } from './named-changes.ts';
 import {
   BLANK,
   customSettingsQuery,
+  LISTS_OF_NAMES,
   quoted,
   ROLE,
   readCommitted,
-  SessionSettings,
+  type SessionSettings,
   settingOf,
   settingsQuery,
 } from './settings.ts';
@@ -28,6 +29,9 @@ const TRIES = 50;
 
 /** PostgreSQL spells all other names in lower case. */
 const SPELLINGS = new Map(['DateStyle', 'IntervalStyle', 'TimeZone'].map((name) => [name.toLowerCase(), name]));
+
+/** Only PostgreSQL's spelling of these will do: it quotes names and resolves them, and the gateway knows only some words for a level. */
+const NOT_AS_STATED = new Set([...LISTS_OF_NAMES, 'default_text_search_config', SYNCHRONOUS_COMMIT]);
 
 type Done = (isRead: boolean) => void;
 
@@ -78,7 +82,10 @@ export class SettingsReader {
     this.#read(connection, (leaves & Leaves.listedSettings) !== 0, null, done);
   }
 
-  /** After statements that may have changed settings. `leaves`: bits of `Leaves`, for what their functions may have changed. */
+  /**
+   * After statements that may have changed settings. `leaves`: bits of `Leaves`, for what their functions may have changed.
+   * `done` may be called at once.
+   */
   readChanged(connection: ServerConnection, leaves: number, done: Done): void {
     const named = this.changes.take();
     if (named !== null && !(leaves & Leaves.listedSettings) && this.#suffice(named, connection))
@@ -97,25 +104,33 @@ export class SettingsReader {
   /** SHOW needs no plan and no snapshot. */
   #readNamed(
     connection: ServerConnection,
-    { set, reset, custom }: NamedSettings,
+    { set, stated, reset, custom }: NamedSettings,
     withCustom: boolean,
     done: Done,
   ): void {
-    const shown = set.map((name) => `SHOW ${quoted(name)}`).join('; ');
+    const known = new Map(set.map((name) => [name, knownValueOf(name, stated, connection)]));
+    const unknown = set.filter((name) => known.get(name) === undefined);
+    const shown = unknown.map((name) => `SHOW ${quoted(name)}`).join('; ');
     const sql = withCustom ? readCommitted(`${shown}; ${this.#customQuery(connection)}`) : shown;
-    connection.work(sql, (error, rows) => {
+    const answered = (error: Buffer | null, rows: Rows): void => {
       const shownRows = rows.filter((row) => row.length === 1);
       const customRows = rows.slice(shownRows.length);
       const placeholders = customRows.map((row) => settingOf(row)?.[0]);
       // A name with a dot that is no placeholder is an extension's.
-      const isWhole = shownRows.length === set.length && custom.every((name) => placeholders.includes(name));
-      if (error !== null || !isWhole) return this.#read(connection, true, null, done);
+      const isWhole = shownRows.length === unknown.length && custom.every((name) => placeholders.includes(name));
+      if (error !== null || !isWhole) {
+        this.#read(connection, true, null, done);
+        return;
+      }
       const isChanged = (name: string): boolean => set.includes(name) || reset.includes(name);
       const values = new Map([...connection.settings.values].filter(([name]) => !isChanged(name.toLowerCase())));
-      for (const [at, name] of set.entries()) values.set(SPELLINGS.get(name) ?? name, shownRows[at]?.[0] ?? '');
+      for (const [name, value] of known)
+        values.set(SPELLINGS.get(name) ?? name, value ?? shownRows[unknown.indexOf(name)]?.[0] ?? '');
       this.#adopt(connection, values, customRows, null);
       done(true);
-    });
+    };
+    if (sql === '') answered(null, []);
+    else connection.work(sql, answered);
   }
 
   #customQuery(connection: ServerConnection): string {
@@ -143,7 +158,7 @@ export class SettingsReader {
       values.set(name, value);
       if (name.includes('.')) this.#custom.add(name);
     }
-    connection.settings = SessionSettings.of(values);
+    connection.settings = connection.settings.changedTo(values);
     // Lowered where the gateway could not see it: that is not to be carried on.
     if (!keepsCommitsSafe(values.get('synchronous_commit') ?? '')) values.delete('synchronous_commit');
     if (this.#pool.kind === 'read') values.delete(READ_ONLY_DEFAULT);
@@ -152,7 +167,7 @@ export class SettingsReader {
     for (const name of this.#mayHaveLostStart ? this.atStart.customNames : [])
       if (values.get(name) === BLANK) values.delete(name);
     this.#mayHaveLostStart = false;
-    this.settings = SessionSettings.of(values).with(this.atStart);
+    this.settings = connection.settings.changedTo(values).with(this.atStart);
   }
 
   /** The gateway's questions take longer than the client wants its statements to. */
@@ -164,6 +179,17 @@ export class SettingsReader {
       else done(false);
     });
   }
+}
+
+/** The value of a setting that the session has set, where that needs no question. */
+function knownValueOf(
+  name: string,
+  stated: NamedSettings['stated'],
+  { reportedValues }: ServerConnection,
+): string | undefined {
+  const reported = reportedValues.get(SPELLINGS.get(name) ?? name);
+  if (reported !== undefined) return Buffer.from(reported, 'latin1').toString();
+  return NOT_AS_STATED.has(name) ? undefined : stated.get(name);
 }
 
 /** As by a statement_timeout. */

@@ -10,6 +10,16 @@ const WITHOUT_MEANING = new Set([
   'statement_timeout',
 ]);
 
+/** Drivers connect with these. Every role may set them, and they do nothing to a backend that is idle. */
+const OF_DRIVERS = new Set([
+  'application_name',
+  'client_encoding',
+  'datestyle',
+  'extra_float_digits',
+  'intervalstyle',
+  'timezone',
+]);
+
 /**
  * What a session has set and a new one of the same role and database has not. Connections of a pool are given a session's settings when
  * they serve it, so equal settings are one object: comparing two sessions costs nothing.
@@ -20,6 +30,7 @@ export class SessionSettings {
   /** What `createsTemporary` says of their search path; null without one. */
   readonly createsTemporary: boolean | null;
   #ofStatements: SessionSettings | null = null;
+  #ofDrivers: SessionSettings | null = null;
 
   private constructor(values: ReadonlyMap<string, string>) {
     const searchPath = values.get('search_path');
@@ -60,8 +71,21 @@ export class SessionSettings {
     return this.#ofStatements;
   }
 
+  /** Of start-up settings: those that a backend may have ahead of its next client, which mostly connects as the last one did. */
+  get ofDrivers(): SessionSettings {
+    this.#ofDrivers ??= SessionSettings.of([...this.values].filter(([name]) => OF_DRIVERS.has(name)));
+    return this.#ofDrivers;
+  }
+
   get(name: string): string | undefined {
     return this.values.get(name);
+  }
+
+  /** As `of`, but cheaper where nothing has changed. */
+  changedTo(values: ReadonlyMap<string, string>): SessionSettings {
+    const isSame =
+      values.size === this.values.size && values.keys().every((name) => values.get(name) === this.get(name));
+    return isSame ? this : SessionSettings.of(values);
   }
 
   /** These, and of `others` those that are not among them. */
@@ -73,19 +97,27 @@ export class SessionSettings {
 
   /** SQL that makes a session that has `before` one that has these. */
   changeFrom(before: SessionSettings): string {
+    return this.statementsFrom(before).join('; ');
+  }
+
+  /** The statements of `changeFrom`. */
+  statementsFrom(before: SessionSettings): string[] {
     const statements: string[] = [];
-    for (const [name, value] of before.values)
-      if (value !== BLANK && (this.get(name) ?? BLANK) === BLANK && name !== ROLE)
-        statements.push(`RESET ${quoted(name)}`);
+    for (const [name, value] of before.values) {
+      const wanted = this.get(name) ?? BLANK;
+      // A DateStyle that names only the style or only the order keeps the other part.
+      const needsReset = wanted === BLANK || name.toLowerCase() === 'datestyle';
+      if (needsReset && value !== wanted && value !== BLANK && name !== ROLE) statements.push(`RESET ${quoted(name)}`);
+    }
     for (const [name, value] of this.values) {
       if (before.values.get(name) !== value && name !== ROLE) statements.push(setTo(name, value));
     }
     // The others are set with the rights of the user who has logged in.
     const role = this.get(ROLE);
-    if (statements.length === 0 && role === before.get(ROLE)) return '';
+    if (statements.length === 0 && role === before.get(ROLE)) return [];
     if (before.values.has(ROLE)) statements.unshift(`RESET ${ROLE}`);
     if (role !== undefined) statements.push(setTo(ROLE, role));
-    return statements.join('; ');
+    return statements;
   }
 }
 

@@ -2,6 +2,7 @@
  * Statements that change what the gateway itself keeps of a session. Each counts when PostgreSQL's CommandComplete for it comes
  * (session/command-tracker.ts), so it has the tag by which that is recognised.
  */
+import { isAscii } from 'node:buffer';
 import { truncatedName } from '../../../postgres-rules/names.ts';
 import { statementsOf, type Token, withDoubledQuotes, wordAt } from '../../../postgres-rules/tokens.ts';
 
@@ -22,6 +23,8 @@ export interface Command {
   readonly tag: string;
   /** Of a setting, statement, channel or savepoint; `ALL` for all of them. */
   readonly name: string;
+  /** What a SET gives its setting, where that is one plain number or word. */
+  readonly value?: string | undefined;
 }
 
 export const ALL = '';
@@ -37,6 +40,9 @@ const ALIASES = new Map([
 /** Names for roles, transactions or other settings, and settings that `pg_settings` hides. */
 const NOT_PLAIN =
   /^(?:all|role|session_authorization|transaction_(?:isolation|read_only|deferrable)|seed|sort_mem|vacuum_mem|ssl_ecdh_curve|ssl_renegotiation_limit|default_with_oids)$/;
+
+/** PostgreSQL and the gateway read these alike. A leading zero would make a number octal, and a longer word would be cut. */
+const PLAIN_VALUE = /^(?:(?:0|[1-9]\d{0,8})(?:ms|s|min|h|d|[kMG]B)?|[a-z_][a-z_\d]{0,62})$/;
 
 /** Those of a text that count wherever they stand, and those that must not be taken for them. */
 export function sessionCommandsOf(statements: readonly (readonly Token[])[]): Command[] {
@@ -55,11 +61,12 @@ export interface PlacedCommand {
 /** All commands of a text, also those that go back in its transaction. `hasEscapes`: `standard_conforming_strings` is off. */
 export function commandsIn(text: Buffer, hasEscapes: boolean): PlacedCommand[] {
   const sql = text.toString('latin1');
+  const isReadAsMeant = !hasEscapes && isAscii(text);
   return statementsOf(hasEscapes ? withDoubledQuotes(sql) : sql).flatMap((raw, _, all) => {
     const end = raw.at(-1)?.end ?? 0;
     // Offsets are those of bytes, but names are text.
     const [tokens = []] =
-      raw.length > NAMED_TOKENS_MAX ? [raw] : statementsOf(text.toString('utf8', raw[0]?.start, end));
+      isReadAsMeant || raw.length > NAMED_TOKENS_MAX ? [raw] : statementsOf(text.toString('utf8', raw[0]?.start, end));
     const command = sessionCommandOf(tokens) ?? transactionCommandOf(tokens);
     return command === null ? [] : [{ command, end, isAlone: all.length === 1 }];
   });
@@ -98,7 +105,15 @@ function setCommandOf(tokens: readonly Token[]): Command | null {
   const name = settingChangedBy(tokens);
   return name === null || name.includes('.')
     ? { kind: 'other', tag: 'SET', name: '' }
-    : { kind: 'set', tag: 'SET', name };
+    : { kind: 'set', tag: 'SET', name, value: plainValueOf(tokens.slice(first + 2)) };
+}
+
+/** `tokens`: those behind the TO or the equals sign. */
+function plainValueOf([token, ...more]: readonly Token[]): string | undefined {
+  if (token === undefined || more.length > 0 || !PLAIN_VALUE.test(token.value)) return undefined;
+  // A token does not have what its escapes mean.
+  const quotes = token.kind === 'text' ? 2 : 0;
+  return token.end - token.start === token.value.length + quotes ? token.value : undefined;
 }
 
 /** The word behind SET, unless it begins a name such as `session.user_id`. */
