@@ -27,6 +27,7 @@ import {
   RealServer,
   TestServers,
 } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { SessionSettings } from '../../src/doors/postgres/session/settings.ts';
 import { RealClock } from '../../src/node/system/real-clock.ts';
 
 const SEED = Number(process.env['DIFFERENTIAL_SEED'] ?? '1');
@@ -101,7 +102,8 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
   async function handOver(): Promise<void> {
     await door.quiesce(20_000);
     for (const pool of door.first.pools.values())
-      for (const { usedBy, served } of [...pool.connections]) if (usedBy && !served) pool.clientGone(usedBy);
+      for (const { usedBy, served } of [...pool.connections])
+        if (usedBy && !served) pool.clientGone(usedBy, SessionSettings.none);
   }
 
   test('random sessions get the same results, errors and notifications', async () => {
