@@ -101,27 +101,26 @@ function rowOf(
     const column = spare >= 0 ? spare + 1 : layout[fields.length]?.name;
     throw new Misread(line, column, `expected ${layout.length} fields, found ${fields.length}; ${advice}`);
   }
-  const cells = layout.flatMap((column, at) =>
-    column === undefined
-      ? []
-      : [
-          [
-            column.name,
-            cellAt(column, valueAt(record, at, column, options), line, options, doubts.get(column) as Doubts),
-          ] as const,
-        ],
-  );
+  const row = new Map<string, Cell>();
+  let [hasStatic, hasOwnCell] = [false, false];
+  for (const [at, column] of layout.entries()) {
+    if (column === undefined) continue;
+    const cell = cellAt(column, valueAt(record, at, column, options), line, options, doubts.get(column) as Doubts);
+    row.set(column.name, cell);
+    hasStatic ||= kinds.get(column.name) === 'static';
+    hasOwnCell ||= cell !== null && !isOfPartition(kinds, column.name);
+  }
   // A partition without rows still has its static columns.
-  const ofPartition = (name: string): boolean => ['partition_key', 'static'].includes(kinds.get(name) ?? '');
-  const isStatic =
-    cells.some(([name]) => kinds.get(name) === 'static') &&
-    cells.every(([name, cell]) => cell === null || ofPartition(name));
-  const row = new Map(isStatic ? cells.filter(([name]) => ofPartition(name)) : cells);
+  if (hasStatic && !hasOwnCell) for (const name of row.keys()) if (!isOfPartition(kinds, name)) row.delete(name);
   for (const [name, cell] of row) {
     const isEmpty = cell === null || (cell.length === 0 && isWholePartitionKey(kinds, name));
     if (isEmpty && isKey(kinds, name)) throw new Misread(line, name, 'a part of the primary key is empty');
   }
   return row;
+}
+
+function isOfPartition(kinds: Kinds, name: string): boolean {
+  return kinds.get(name) === 'partition_key' || kinds.get(name) === 'static';
 }
 
 function isWholePartitionKey(kinds: Kinds, name: string): boolean {

@@ -25,7 +25,8 @@ type Likeness = 'exact' | 'header' | 'likely' | 'possible' | 'row';
 
 export class Headers {
   readonly #to: Destination;
-  readonly #names: ReadonlySet<string>;
+  /** No `Set`, which would enter each field that it is asked for in V8's table of strings. */
+  readonly #names: readonly string[];
   #count = 0;
   #headerLine: number | undefined;
   /** Every line so far could be a part of a title. */
@@ -38,7 +39,7 @@ export class Headers {
 
   constructor(to: Destination) {
     this.#to = to;
-    this.#names = new Set(to.columns.map(({ name }) => folded(name)));
+    this.#names = to.columns.map(({ name }) => folded(name));
   }
 
   /** Whether a mistake in the last line may be that of a title. */
@@ -110,7 +111,7 @@ export class Headers {
 
   #likenessOf({ fields }: FileRecord): Likeness {
     // Nearly every line ends here, which spares it the comparison of each field with each column.
-    if (!fields.some((field) => field !== null && this.#names.has(folded(field)))) return 'row';
+    if (!fields.some((field) => field !== null && this.#names.includes(folded(field)))) return 'row';
     const { columns, kinds, options } = this.#to;
     const kept = fields.filter(
       (field, at) => (field !== null || at < columns.length) && !isSkipped(field, at, options),
@@ -123,7 +124,7 @@ export class Headers {
       if (!isMost) return 'likely';
       return new Set(names).size === kept.filter((field) => field?.trim()).length ? 'exact' : 'header';
     }
-    if (kept.some((field) => field !== null && /\d/.test(field) && !this.#names.has(folded(field)))) return 'row';
+    if (kept.some((field) => field !== null && /\d/.test(field) && !this.#names.includes(folded(field)))) return 'row';
     if (isMost) return 'likely';
     return 2 * named === kept.length ? 'possible' : 'row';
   }

@@ -44,6 +44,7 @@ async function check(file: InputFile, to: Destination): Promise<{ rows: number; 
 /** Resolves with the number of rows that the server has acknowledged. */
 async function load(file: InputFile, checked: number, server: CqlServer, table: CsvTable, to: Destination) {
   const isCounting = hasCounters(to);
+  const insert = inserter(table);
   const group = new Map<string, FileRow>();
   let written = 0;
   const stopped = (text: string, cause?: unknown): FolkmootError => {
@@ -52,7 +53,7 @@ async function load(file: InputFile, checked: number, server: CqlServer, table: 
     return new FolkmootError('BAD_REQUEST', text, cure, { cause });
   };
   const write = async ({ row }: FileRow): Promise<void> => {
-    await send(server, isCounting ? increment(table, row, to.kinds) : insert(table, row), isCounting);
+    await send(server, isCounting ? increment(table, row, to.kinds) : insert(row), isCounting);
     written += 1;
   };
   const flush = async (): Promise<void> => {
@@ -81,7 +82,9 @@ function hasCounters({ columns }: Destination): boolean {
 }
 
 function keyOf(row: Row, kinds: Kinds): string {
-  return [...row].map(([name, cell]) => (isKey(kinds, name) ? cell?.toString('hex') : '')).join();
+  let key = '';
+  for (const [name, cell] of row) if (isKey(kinds, name)) key += `${cell?.toString('hex')},`;
+  return key;
 }
 
 async function kindsOf(server: CqlServer): Promise<Kinds> {
@@ -104,9 +107,16 @@ function send(server: CqlServer, statement: RawStatement, isCounting: boolean): 
   });
 }
 
-function insert({ name }: CsvTable, row: Row): RawStatement {
-  const names = [...row.keys()].map(identifier);
-  return { text: `INSERT INTO ${name} (${names}) VALUES (${names.map(() => '?')})`, values: [...row.values()] };
+/** For the rows of one file. Each has all of the file's columns, or those of its partition, so their number tells the statement. */
+function inserter({ name }: CsvTable): (row: Row) => RawStatement {
+  const texts: string[] = [];
+  const textOf = (names: readonly string[]): string =>
+    `INSERT INTO ${name} (${names.map(identifier)}) VALUES (${names.map(() => '?')})`;
+  return (row) => {
+    const text = texts[row.size] ?? textOf([...row.keys()]);
+    texts[row.size] = text;
+    return { text, values: [...row.values()] };
+  };
 }
 
 function increment({ name }: CsvTable, row: Row, kinds: Kinds): RawStatement {

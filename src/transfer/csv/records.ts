@@ -22,6 +22,21 @@ export interface Dialect {
   readonly nulls?: readonly string[];
 }
 
+/** By character code: those that are a token of their own. */
+const IS_MARK = Uint8Array.from({ length: 128 }, (_, code) =>
+  Number('",;|\t\\\r\n'.includes(String.fromCharCode(code))),
+);
+
+/** A token is one mark, or the text up to the next. `matchAll` would make an array for each. */
+function tokenEnd(text: string, start: number): number {
+  let end = start;
+  for (; end < text.length; end += 1) {
+    const code = text.charCodeAt(end);
+    if (code < IS_MARK.length && IS_MARK[code] === 1) break;
+  }
+  return Math.max(end, start + 1);
+}
+
 export class RecordReader {
   readonly #dialect: Dialect;
   #fields: Field[] = [];
@@ -62,14 +77,18 @@ export class RecordReader {
 
   /** The records that end in this piece of text. Empty lines, and those of delimiters only, are skipped. */
   *read(text: string): Generator<Field[]> {
-    for (const [token] of text.matchAll(/[^",;|\t\\\r\n]+|./gs)) {
+    for (let at = 0; at < text.length;) {
+      const token = text.slice(at, tokenEnd(text, at));
+      at += token.length;
       if (token === '\r' || (token === '\n' && this.#previous !== '\r')) this.#nextLine += 1;
       this.#previous = token;
       if (!this.#endsField(token)) continue;
       this.#refuseDoubtful();
       this.#fields.push(this.#field);
       this.#sources.push(this.#source);
-      [this.#field, this.#source, this.#place] = [null, '', 'outside'];
+      this.#field = null;
+      this.#source = '';
+      this.#place = 'outside';
       if (token === this.#dialect.delimiter) continue;
       if (this.#fields.some((field) => field !== null)) yield this.#fields;
       this.#fields = [];

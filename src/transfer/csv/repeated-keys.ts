@@ -1,5 +1,5 @@
 /** Finds the rows of a file that have the key of an earlier one, by fingerprints of 64 bits in a table of a fixed size. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { count, counted } from '../../base/count.ts';
 
 /** With three quarters of its slots in use, the table takes 96 MB. The system provides only the pages that are touched. */
@@ -22,7 +22,7 @@ export class RepeatedKeys {
 
   add(key: string, line: number): void {
     const slots = this.#slots;
-    const digest = createHash('sha256').update(key).digest();
+    const digest = hash('sha256', key, 'buffer');
     const [high, low] = [digest.readUInt32BE(0), digest.readUInt32BE(4)];
     const home = (digest.readUInt32BE(8) * SLOT_WORDS) % slots.length;
     let at = home;
