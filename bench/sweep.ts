@@ -10,23 +10,25 @@ import { cqlDoor } from './sweep/cql-door.ts';
 import { type Door, type Side, sweep } from './sweep/door.ts';
 import { redisDoor } from './sweep/redis-door.ts';
 import { sqlDoor } from './sweep/sql-door.ts';
+import { transferDoor } from './sweep/transfer-door.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 const flags = Flags.parse(
-  'Measures the CPU time of everyday operations beside a peer. Name any of redis, cql and sql; the default is all.',
+  'Measures the CPU time of everyday operations beside a peer. Name any of redis, cql, sql and transfer; the default is all.',
   {
     only: { default: '', help: 'a regular expression for the names of the cases' },
     list: { default: '', isSwitch: true, help: 'print the names, and measure nothing' },
     rounds: { default: '5', help: 'turns of each side in a case' },
     'turn-ms': { default: '150', help: 'the CPU time that a turn takes; one of SQL lasts at least a second' },
+    'file-keys': { default: '100000', help: 'keys or rows in the large files of transfer' },
     commit: { default: '', help: 'an earlier commit, which is built and measured too' },
     before: { default: '', help: 'another built package, which is measured too' },
     'no-peer': { default: '', isSwitch: true, help: 'leave the peers out' },
     cassandra: { default: process.env['CASSANDRA_HOME'] ?? '', help: 'folder with the jars of Cassandra in lib/' },
-    profile: { default: '', help: 'a folder for a CPU profile of the working tree in each case of Redis and CQL' },
+    profile: { default: '', help: 'a folder for a CPU profile of the working tree in each case but those of SQL' },
   },
-  ['redis', 'cql', 'sql'],
+  ['redis', 'cql', 'sql', 'transfer'],
 );
 
 const folder = makeWorkFolder(ROOT, undefined);
@@ -60,4 +62,5 @@ async function measure<S extends Side>(name: string, door: Door<S>): Promise<voi
 await measure('redis', redisDoor);
 await measure('cql', cqlDoor(flags.text('cassandra')));
 await measure('sql', sqlDoor);
+await measure('transfer', transferDoor(flags.number('file-keys'), join(folder, 'files')));
 process.exit();

@@ -42,6 +42,10 @@ export function childrenOf(pid: number): number[] {
   return (readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g) ?? []).map(Number);
 }
 
+export function endedChildrenCpu_ms(): number {
+  return cpuFields_ms('/proc/self/stat', CHILDREN_TIME_FIELD);
+}
+
 /** With its children, those that run and those that have ended. */
 export function familyCpuOf_ms(pid: number): number {
   const children = childrenOf(pid);

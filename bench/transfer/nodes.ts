@@ -21,12 +21,12 @@ export async function statusOf(cluster: FolkmootCluster): Promise<ClusterStatus>
   return (await (await fetch(`http://${adminOf(cluster)}/api/status`)).json()) as ClusterStatus;
 }
 
-export async function folkmoot(root: string, cluster: FolkmootCluster, ...words: string[]): Promise<void> {
-  const command = new ServerProcess(process.execPath, [
-    join(root, 'bin/folkmoot.js'),
-    ...words,
-    `--host=${adminOf(cluster)}`,
-  ]);
+export function folkmoot(root: string, cluster: FolkmootCluster, ...words: string[]): Promise<void> {
+  return runCommand(root, ...words, `--host=${adminOf(cluster)}`);
+}
+
+export async function runCommand(root: string, ...words: string[]): Promise<void> {
+  const command = new ServerProcess(process.execPath, [join(root, 'bin/folkmoot.js'), ...words]);
   await command.exited;
   if (command.child.exitCode !== 0) throw new Error(`folkmoot ${words[0]} failed: ${command.log}`);
 }
