@@ -1,5 +1,5 @@
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import { afterEach, describe, expect, test } from 'vitest';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { ConnectionLost } from '../connection-lost.ts';
 import { ClusterClient, OutcomeUnknown } from './cluster-client.ts';
 import { encode, parseReply, RespConnection, RespError, type RespValue } from './resp-connection.ts';
@@ -7,6 +7,10 @@ import { encode, parseReply, RespConnection, RespError, type RespValue } from '.
 const REPLIES: readonly [string, RespValue][] = [
   ['+OK\r\n', 'OK'],
   ['-ERR no\r\n', new RespError('ERR no')],
+  ['+\u00e9\r\n', '\u00e9'],
+  ['+a\rb\r\n', 'a\rb'],
+  ['+fifteen letters\r\n', 'fifteen letters'],
+  ['+more than sixteen letters\r\n', 'more than sixteen letters'],
   [':42\r\n', 42],
   ['$3\r\na\r\n\r\n', 'a\r\n'],
   ['$5\r\nh\u00e9llo\r\n'.replace('$5', '$6'), 'h\u00e9llo'],
@@ -78,6 +82,18 @@ describe('a connection', () => {
     open.push(connection);
     expect(await Promise.all([connection.send('A'), connection.send('B', 'x')])).toEqual(['1', '2']);
     expect(writes).toEqual([encode(['A']) + encode(['B', 'x'])]);
+  });
+
+  test('joins small commands before it gives them to its socket, and keeps the order', async () => {
+    const socket = connect(await serve(() => ''), '127.0.0.1');
+    const write = vi.spyOn(socket, 'write');
+    const connection = new RespConnection('', 0, { socket });
+    open.push(connection);
+    const commands = [['A'], ['B'], ['C', 'x'.repeat(70_000)], ['D']];
+    for (const words of commands) connection.send(...words).catch(() => undefined);
+    await Promise.resolve();
+    const [a, b, ...rest] = commands.map((words) => encode(words));
+    expect(write.mock.calls.map(([text]) => text)).toEqual([`${a}${b}`, ...rest]);
   });
 
   test('that breaks does not know the outcome; one that never came about does', async () => {

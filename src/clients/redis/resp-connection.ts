@@ -47,6 +47,10 @@ interface Waiter {
 }
 
 const WATCH_INTERVAL_MS = 50;
+const JOINED_CHARS_MAX = 65_536;
+const [CR, LF] = [0x0d, 0x0a];
+/** A line up to this length is searched and read by a loop, which is faster than calls into native code. */
+const SHORT_LINE_BYTES = 16;
 
 export class RespConnection {
   readonly #socket: Socket;
@@ -116,7 +120,16 @@ export class RespConnection {
     this.#batch = [];
     if (this.#lost) return;
     this.#socket.cork();
-    for (const text of batch) this.#socket.write(text, this.#options.encoding);
+    // A write costs more than encoding a small command does.
+    let joined = '';
+    for (const text of batch) {
+      if (joined.length > 0 && joined.length + text.length > JOINED_CHARS_MAX) {
+        this.#socket.write(joined, this.#options.encoding);
+        joined = '';
+      }
+      joined += text;
+    }
+    this.#socket.write(joined, this.#options.encoding);
     this.#socket.uncork();
   }
 
@@ -162,7 +175,8 @@ export class RespConnection {
 
 export function encode(args: readonly string[], encoding: BufferEncoding = 'utf8'): string {
   let text = `*${args.length}\r\n`;
-  for (const arg of args) text += `$${Buffer.byteLength(arg, encoding)}\r\n${arg}\r\n`;
+  for (const arg of args)
+    text += `$${encoding === 'latin1' ? arg.length : Buffer.byteLength(arg, encoding)}\r\n${arg}\r\n`;
   return text;
 }
 
@@ -185,9 +199,16 @@ export function parseReply(
   encoding: BufferEncoding = 'utf8',
   room: Room = { elements: Number.POSITIVE_INFINITY },
 ): ParsedReply | undefined {
-  const lineEnd = bytes.indexOf('\r\n', at);
-  if (lineEnd < 0) return undefined;
-  const line = bytes.toString('utf8', at + 1, lineEnd);
+  let line = '';
+  let lineEnd = at + 1;
+  const shortEnd = Math.min(bytes.length, at + SHORT_LINE_BYTES);
+  for (; lineEnd < shortEnd && (bytes[lineEnd] as number) < 0x80 && bytes[lineEnd] !== CR; lineEnd += 1)
+    line += String.fromCharCode(bytes[lineEnd] as number);
+  if (bytes[lineEnd] !== CR || bytes[lineEnd + 1] !== LF) {
+    lineEnd = bytes.indexOf('\r\n', at);
+    if (lineEnd < 0) return undefined;
+    line = bytes.toString('utf8', at + 1, lineEnd);
+  }
   const next = lineEnd + 2;
   switch (String.fromCharCode(bytes[at] ?? 0)) {
     case '+':

@@ -12,7 +12,14 @@ import { readFunctions } from '../../doors/redis/rdb/functions.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
 import { readLibraryHead } from '../../doors/redis/scripting/library-loader.ts';
 import type { Tally } from './key-copier.ts';
-import { FOREIGN_INDEXES, LEFT_OUT, loadCommand, restoreCommand, unsupportedType } from './rdb-commands.ts';
+import {
+  commandOfDump,
+  FOREIGN_INDEXES,
+  LEFT_OUT,
+  loadCommand,
+  restoreCommand,
+  unsupportedType,
+} from './rdb-commands.ts';
 import type { ScratchMap } from './scratch-map.ts';
 
 const WITHOUT_DATA = new Set(['PING', 'PUBLISH', 'SPUBLISH', 'SCRIPT', 'XCFGSET', 'XIDMPRECORD']);
@@ -75,7 +82,7 @@ export class AofReplay {
           const value = this.#executor.dump(map, key);
           if (value === undefined) continue;
           const [, reason] = value.dump.slice(0, -TRAILER_BYTES).split(this.#foreignMark);
-          yield reason === undefined ? restoreCommand(key, value.expire_ms, value.dump) : [LEFT_OUT, key, reason];
+          yield reason === undefined ? commandOfDump(key, value.expire_ms, value.dump) : [LEFT_OUT, key, reason];
         } catch (error) {
           if (!(error instanceof ReplyError)) throw error;
           tally.fail(key, { text: error.message });

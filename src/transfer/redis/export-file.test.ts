@@ -6,7 +6,7 @@ import { Gathering } from '../../doors/redis/collections/gathering.ts';
 import { startDoors } from '../../doors/redis/door.test-support.ts';
 import { ScanBookmarks } from '../../doors/redis/keys/scan-bookmarks.ts';
 import { exportRdbFile } from './export-file.ts';
-import { parseRedisUrl } from './server.ts';
+import { parseRedisUrl, RedisServer } from './server.ts';
 
 test('a file has each key once, although SCAN begins a large slot again', async () => {
   const [doors, folder] = [await startDoors(3, 6), mkdtempSync(join(tmpdir(), 'folkmoot-export-'))];
@@ -16,12 +16,15 @@ test('a file has each key once, although SCAN begins a large slot again', async 
     rmSync(folder, { recursive: true });
   });
   const client = await doors.single();
-  const keys = Array.from({ length: 1_200 }, (_, index) => `${index % 3 === 0 ? '' : '{tag}'}key-${index}-`);
+  const keys = Array.from({ length: 3_600 }, (_, index) => `${index % 3 === 0 ? '' : '{tag}'}key-${index}-`);
   await Promise.all(keys.map((key) => client.call('SET', key, '1')));
   const lost = vi.spyOn(ScanBookmarks.prototype, 'use').mockReturnValue(undefined);
+  const asked = vi.spyOn(RedisServer.prototype, 'ask');
   const path = join(folder, 'dump.rdb');
   await exportRdbFile(parseRedisUrl(`redis://127.0.0.1:${client.socket.remotePort}/0`, 0), path, () => {});
   expect(lost).toHaveBeenCalled();
+  // About a page for each tablet.
+  expect(asked.mock.calls.filter(([, name]) => name === 'SCAN').length).toBeLessThan(12);
   const written = readFileSync(path, 'latin1').match(/key-\d+-/g) ?? [];
   expect([written.length, new Set(written).size]).toEqual([keys.length, keys.length]);
 });

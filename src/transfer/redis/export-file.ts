@@ -17,13 +17,16 @@ import {
 import { type Dialect, readDump, writeDump } from '../../doors/redis/rdb/value.ts';
 import { writeWhole } from '../whole-file.ts';
 import { CopiedKeys } from './copied-keys.ts';
-import { readKeys, Tally, versionOf } from './key-copier.ts';
+import { batchesOf, readKeys, Tally, versionOf } from './key-copier.ts';
 import { ScratchMap } from './scratch-map.ts';
 import { searchIndexesOf } from './search-indexes.ts';
 import type { RedisAddress } from './server.ts';
 import { Primary, requireSingleEndpoint } from './source.ts';
 
 const NEEDS = { redis: 'Redis 7.4 or newer; for Valkey, add ?for=valkey to the URL', valkey: 'Valkey 9 or newer' };
+
+/** Of SCAN. The more slots a page has, the fewer of its keys have to be remembered. */
+const PAGE_KEYS = 2_000;
 
 const INDEXES_NOTE =
   'Only `folkmoot import` reads the search indexes in the file. To give them to Redis, import from the running cluster.';
@@ -49,10 +52,10 @@ async function recordsOf(job: Export, number: number, keys: readonly string[]): 
     const key = keys[index] as string;
     if (state instanceof RespError) tally.fail(key, state);
     if (state instanceof RespError || state === null) continue;
-    let dump: Buffer = Buffer.from(state.dump, 'latin1');
-    if (versionOf(state.dump) > FILE_VERSION) {
-      dump = writeDump(readDump(dump), job.dialect);
-      job.version = Math.max(job.version, dump.readUInt16LE(dump.length - TRAILER_BYTES));
+    let { dump } = state;
+    if (versionOf(dump) > FILE_VERSION) {
+      dump = writeDump(readDump(Buffer.from(dump, 'latin1')), job.dialect).latin1Slice();
+      job.version = Math.max(job.version, versionOf(dump));
     }
     writeKey(writer, key, dump, state.ttl_ms > 0 ? Date.now() + state.ttl_ms : 0);
     tally.written += 1;
@@ -67,7 +70,7 @@ async function recordsOf(job: Export, number: number, keys: readonly string[]): 
 async function* distinctKeys(source: Primary, database: number): AsyncGenerator<string[]> {
   const seen = new CopiedKeys(await ScratchMap.open());
   try {
-    for await (const keys of source.keys(database)) {
+    for await (const keys of source.keys(database, PAGE_KEYS)) {
       const slots = keys.map(slotOfString);
       const mayRepeat = (at: number): boolean => slots[at] === slots[0] || slots[at] === slots.at(-1);
       const watched = keys.filter((_, at) => mayRepeat(at)).map((key) => ({ key, expire_ms: Infinity }));
@@ -86,7 +89,8 @@ async function* contentOf(job: Export): AsyncGenerator<Buffer> {
   const { database } = source.server.address;
   // Not those that INFO names: it leaves out what it cannot count while a leader is missing.
   for (const number of database === undefined ? Array(DATABASE_COUNT).keys() : [database]) {
-    for await (const keys of distinctKeys(source, number)) if (keys.length > 0) yield recordsOf(job, number, keys);
+    for await (const page of distinctKeys(source, number))
+      for (const keys of batchesOf(page)) yield recordsOf(job, number, keys);
   }
   const indexes = await searchIndexesOf(source.server, job.print);
   job.indexes = indexes.length;

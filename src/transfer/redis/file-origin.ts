@@ -4,6 +4,7 @@ import type { Request } from '../../doors/redis/protocol/request.ts';
 import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { HEADER_BYTES, readFileVersion, readRecord } from '../../doors/redis/rdb/file.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
+import { RdbReader } from '../../doors/redis/rdb/rdb-reader.ts';
 import { headOf } from '../input-file.ts';
 
 /** From Redis 7.4 and Valkey 9 on, the file of a cluster's node tells the size of each slot before its keys. */
@@ -42,11 +43,12 @@ export async function isOfStandalone(file: FileHandle): Promise<boolean> {
 function lacksSlots(head: Buffer): boolean {
   const version = readFileVersion(head.subarray(0, HEADER_BYTES));
   if (version < FIRST_VERSION_WITH_SLOTS) return false;
-  for (let bytes = head.subarray(HEADER_BYTES); bytes[0] !== SLOT_MARK;) {
-    const { record, size } = readRecord(bytes, version);
-    if (record.type === 'key' || record.type === 'foreign') return true;
-    if (record.type === 'end' || (record.type === 'hint' && bytes.subarray(0, size).includes(SLOT_FIELD))) break;
-    bytes = bytes.subarray(size);
+  const reader = new RdbReader(head, head.length);
+  reader.bytes(HEADER_BYTES);
+  for (let start = reader.position; head[start] !== SLOT_MARK; start = reader.position) {
+    const { type } = readRecord(reader, version);
+    if (type === 'key' || type === 'foreign') return true;
+    if (type === 'end' || (type === 'hint' && reader.since(start).includes(SLOT_FIELD))) break;
   }
   return false;
 }

@@ -15,11 +15,13 @@ import { FOREIGN_INDEXES, LEFT_OUT, RDB_START, rdbCommands, rdbRecords } from '.
 import { ScratchMap } from './scratch-map.ts';
 import { createAlias, createIndex } from './search-indexes.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
-import { SlotBatches, type Write } from './slot-batches.ts';
+import { keysIn, SlotBatches, singleWritesOf } from './slot-batches.ts';
 import { requireSingleEndpoint } from './source.ts';
 import { spreadWarning } from './spread-warning.ts';
 
 const BATCH_BYTES = 1_048_576;
+/** Of a target that is no Folkmoot or an older one, or whose user lacks the right. */
+const NO_MRESTORE = /unknown command|to run the 'mrestore'|MRESTORE cannot be used/i;
 const RDB_CURE = 'Give a complete RDB file, or import from the running server.';
 const UNSUPPORTED_CURE =
   'Import from the running server instead. If an old Redis wrote it, load it with a current Redis, run SAVE there, and import the new RDB file.';
@@ -61,6 +63,7 @@ class FileImporter {
   readonly #print: (line: string) => void;
   /** The commands of an AOF that had keys of several slots, in small letters. */
   readonly #spanning = new Set<string>();
+  readonly #gathered = new SlotBatches();
   #isOfStandalone = false;
   #reported_ms = performance.now();
 
@@ -82,7 +85,7 @@ class FileImporter {
       const databases = isAof ? undefined : await this.#checkRdb(base);
       this.isRdb = databases !== undefined;
       if (databases === undefined) await this.#fromAof(base, increments);
-      else await this.#load(databases, rdbCommands(new FileWindow(base.handle)));
+      else await this.#load(databases, rdbCommands(new FileWindow(base.handle), true));
     });
   }
 
@@ -154,10 +157,10 @@ class FileImporter {
     await this.#warnOfSlots(databases);
     this.#print(`${this.#path} is checked; loading it`);
     let database = 0;
-    const gathered = new SlotBatches();
+    const gathered = this.#gathered;
     for await (const commands of parts) {
       for (const words of commands) {
-        if (words[0] === 'SELECT' || gathered.isFull) await this.#writeAll(database, gathered);
+        if (words[0] === 'SELECT' || gathered.isFull) await this.#writeAll(database);
         if (words[0] === 'SELECT') database = Number(words[1]);
         else if (words[0] === LEFT_OUT) this.tally.fail(words[1] as string, { text: words[2] as string });
         else if (words[0] === FOREIGN_INDEXES) this.#print(FOREIGN_INDEXES_WARNING);
@@ -166,7 +169,7 @@ class FileImporter {
         else gathered.add(words);
       }
     }
-    await this.#writeAll(database, gathered);
+    await this.#writeAll(database);
   }
 
   async #createIndex(database: number, command: readonly string[]): Promise<void> {
@@ -198,22 +201,24 @@ class FileImporter {
     }
   }
 
-  async #writeAll(database: number, gathered: SlotBatches): Promise<void> {
-    for (const batch of gathered.take()) await this.#write(database, batch);
+  async #writeAll(database: number): Promise<void> {
+    for (const batch of this.#gathered.take()) await this.#write(database, batch);
   }
 
-  async #write(database: number, batch: readonly Write[]): Promise<void> {
-    const replies = await this.#target.batch(
-      this.#target.address.database ?? database,
-      batch.map(({ words }) => words),
-    );
-    // One key may have failed an MSET, or the user may lack the right to run it.
-    const singly: Write[] = [];
-    for (const [index, { words, merged }] of batch.entries()) {
+  async #write(database: number, batch: readonly string[][]): Promise<void> {
+    const replies = await this.#target.batch(this.#target.address.database ?? database, batch);
+    // One key may have failed a command for several, or the user may lack the right to run it.
+    const singly: string[][] = [];
+    for (const [index, words] of batch.entries()) {
       const reply = replies[index];
-      if (!(reply instanceof RespError)) this.tally.written += merged?.length ?? 1;
-      else if (merged === undefined) this.tally.fail(words.slice(0, 2).join(' '), reply);
-      else singly.push(...merged.map((restore) => ({ words: restore })));
+      if (!(reply instanceof RespError)) {
+        this.tally.written += keysIn(words);
+        continue;
+      }
+      if (words[0] === 'MRESTORE' && NO_MRESTORE.test(reply.text)) this.#gathered.mergesDumps = false;
+      const parts = singleWritesOf(words);
+      if (parts === undefined) this.tally.fail(words.slice(0, 2).join(' '), reply);
+      else singly.push(...parts);
     }
     if (singly.length > 0) await this.#write(database, singly);
     this.#progress(`${this.tally.written} keys written`);

@@ -45,16 +45,13 @@ export const quoted = (key: string): string => JSON.stringify(key.slice(0, 200))
 export type KeyState = { readonly dump: string; readonly ttl_ms: number } | RespError | null;
 
 export async function readKeys({ server, number }: Database, keys: readonly string[]): Promise<KeyState[]> {
-  const replies = await server.batch(
-    number,
-    keys.flatMap((key) => [
-      ['DUMP', key],
-      ['PTTL', key],
-    ]),
-  );
+  const commands: string[][] = [];
+  for (const key of keys) commands.push(['DUMP', key], ['PTTL', key]);
+  const replies = await server.batch(number, commands);
   const states: KeyState[] = [];
   for (const [index, key] of keys.entries()) {
-    const [given, ttl_ms] = replies.slice(2 * index, 2 * index + 2) as [RespValue, RespValue];
+    const given = replies[2 * index] as RespValue;
+    const ttl_ms = replies[2 * index + 1] as RespValue;
     const dump = needsPlainRead(given) ? await readPlainly(server, number, key) : given;
     if (dump instanceof RespError) states.push(dump);
     else if (ttl_ms instanceof RespError) states.push(ttl_ms);
@@ -64,7 +61,10 @@ export async function readKeys({ server, number }: Database, keys: readonly stri
   return states;
 }
 
-export const versionOf = (dump: string): number => Buffer.from(dump.slice(-TRAILER_BYTES), 'latin1').readUInt16LE();
+export function versionOf(dump: string): number {
+  const at = dump.length - TRAILER_BYTES;
+  return dump.charCodeAt(at) | (dump.charCodeAt(at + 1) << 8);
+}
 
 function needsPlainRead(dump: RespValue): boolean {
   if (dump instanceof RespError) return /unknown command|to run the 'dump'|would hold more elements/i.test(dump.text);

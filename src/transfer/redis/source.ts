@@ -161,10 +161,10 @@ export class Primary {
       if ((await this.server.ask(number, 'DBSIZE')) !== 0) this.#databases.add(number);
   }
 
-  async *keys(database: number): AsyncGenerator<string[]> {
+  async *keys(database: number, count = BATCH_KEYS): AsyncGenerator<string[]> {
     let cursor = '0';
     do {
-      const page = (await this.server.ask(database, 'SCAN', cursor, 'COUNT', String(BATCH_KEYS))) as [string, string[]];
+      const page = (await this.server.ask(database, 'SCAN', cursor, 'COUNT', String(count))) as [string, string[]];
       cursor = page[0];
       yield page[1];
     } while (cursor !== '0');

@@ -1,5 +1,6 @@
-/** DUMP and RESTORE, in Redis's own format (rdb/value.ts). */
+/** DUMP, RESTORE and MRESTORE, in Redis's own format (rdb/value.ts). */
 
+import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import { assertCanBeCopied } from '../collections/copy.ts';
 import { Gathering } from '../collections/gathering.ts';
 import {
@@ -18,14 +19,15 @@ import type { CommandContext } from '../execution/context.ts';
 import { parseJson } from '../json/json-parser.ts';
 import { StoredText } from '../json/stored-text.ts';
 import { hasFlag, typeOf, ValueFlag, ValueType } from '../keys/value.ts';
-import { replyError } from '../protocol/errors.ts';
+import { AbandonedError, arityText, ReplyError, replyError } from '../protocol/errors.ts';
 import { RdbError } from '../rdb/rdb-error.ts';
 import { isDump, type RdbValue, readDump, writeDump } from '../rdb/value.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
 import { dumpStream, restoreStream } from '../streams/dump.ts';
 import { RedisStream } from '../streams/stream.ts';
 import { bytesOf } from '../strings/stored-string.ts';
 import { setString } from '../strings/string-editor.ts';
-import { type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { putDocument, textOf } from './json-document.ts';
 
 /** The whole value at a key that is there. */
@@ -126,29 +128,37 @@ export function gatherDump(bytes: Buffer): RdbValue {
 
 /** How many entries and bytes the value takes in the store. A list has a page for many elements. */
 function storedSize(value: Exclude<RdbValue, { type: 'string' | 'json' }>): [entries: number, bytes: number] {
-  const sum = (sizes: Iterable<number>): number => Iterator.from(sizes).reduce((total, size) => total + size, 0);
-  const lengths = (texts: Iterable<string>): number => sum(Iterator.from(texts).map(({ length }) => length));
+  let bytes = 0;
   switch (value.type) {
     case 'list':
-      return [0, lengths(value.elements)];
+      return [0, lengthOfAll(value.elements)];
     case 'set':
-      return [value.members.size, lengths(value.members)];
+      return [value.members.size, lengthOfAll(value.members)];
     case 'hash':
-      return [value.fields.size, sum(value.fields.entries().map(([field, { value }]) => field.length + value.length))];
+      for (const [field, { value: text }] of value.fields) bytes += field.length + text.length;
+      return [value.fields.size, bytes];
     case 'sortedSet':
-      return [2 * value.entries.length, 2 * lengths(value.entries.values().map(({ member }) => member))];
+      for (const { member } of value.entries) bytes += member.length;
+      return [2 * value.entries.length, 2 * bytes];
     case 'stream': {
-      const pending = sum(value.groups.flatMap(({ consumers }) => consumers.map(({ pending }) => pending.length)));
-      return [value.entries.length + 2 * pending, sum(value.entries.values().map(({ fields }) => lengths(fields)))];
+      let entries = value.entries.length;
+      for (const { consumers } of value.groups) for (const { pending } of consumers) entries += 2 * pending.length;
+      for (const { fields } of value.entries) bytes += lengthOfAll(fields);
+      return [entries, bytes];
     }
   }
 }
 
-function parseDump(context: CommandContext): RdbValue {
-  const bytes = context.request.bytes(3);
+function lengthOfAll(texts: Iterable<string>): number {
+  let length = 0;
+  for (const text of texts) length += text.length;
+  return length;
+}
+
+function parseDump(bytes: Buffer, gathering: Gathering): RdbValue {
   if (!isDump(bytes)) throw replyError('ERR DUMP payload version or checksum are wrong');
   try {
-    return gatherDump(bytes);
+    return readDump(bytes, gathering);
   } catch (error) {
     if (error instanceof RdbError) throw replyError('ERR Bad data format');
     throw error;
@@ -193,6 +203,32 @@ function build(context: CommandContext, key: string, value: Exclude<RdbValue, { 
   return set;
 }
 
+function parseTtl(context: CommandContext, index: number): number {
+  const ttl_ms = context.number(index);
+  if (ttl_ms < 0) throw replyError('ERR Invalid TTL value, must be >= 0');
+  return ttl_ms;
+}
+
+interface RestoredKey {
+  readonly key: string;
+  readonly value: RdbValue;
+  /** 0 for never. */
+  readonly expire_ms: number;
+}
+
+function restoreKey(
+  context: CommandContext,
+  { key, value, expire_ms }: RestoredKey,
+  use: Pick<RestoreOptions, 'used_ms' | 'frequency'>,
+): void {
+  const { keyspace, slot, now_ms } = context;
+  if (expire_ms !== 0 && expire_ms <= now_ms) keyspace.remove(slot, key);
+  else {
+    writeValue(context, key, value, Math.min(expire_ms, Number.MAX_SAFE_INTEGER));
+    context.meter?.accesses.set(slot, key, now_ms, use);
+  }
+}
+
 export const restore = {
   name: 'RESTORE',
   group: 'generic',
@@ -211,14 +247,50 @@ export const restore = {
     if (!options.replace && keyspace.find(slot, key) !== undefined) {
       throw replyError('BUSYKEY Target key name already exists.');
     }
-    if (context.integer(2) < 0n) throw replyError('ERR Invalid TTL value, must be >= 0');
-    const ttl_ms = context.number(2);
-    const value = parseDump(context);
+    const ttl_ms = parseTtl(context, 2);
+    const value = parseDump(context.request.bytes(3), new Gathering());
     const expire_ms = ttl_ms === 0 || options.absolute ? ttl_ms : ttl_ms + Math.floor(context.keyspace.lifeBegins_ms);
-    if (expire_ms !== 0 && expire_ms <= context.now_ms) keyspace.remove(slot, key);
-    else {
-      writeValue(context, key, value, Math.min(expire_ms, Number.MAX_SAFE_INTEGER));
-      context.meter?.accesses.set(slot, key, context.now_ms, options);
+    restoreKey(context, { key, value, expire_ms }, options);
+    context.reply.ok();
+  },
+} as const satisfies CommandSpec;
+
+function versionObstacleOf({ door }: ClientConnection): string | null {
+  return versionObstacle(door.executor.router.view(), ClusterVersion.v0_7, 'MRESTORE');
+}
+
+/** For imports: the way of a command to its tablet and through the log costs about as much as restoring a small key. */
+export const mrestore = {
+  name: 'MRESTORE',
+  group: 'generic',
+  since: '7.2.0',
+  summary: 'Replaces several keys with what DUMP returned, all at once.',
+  complexity: 'O(N log N), N elements of the values',
+  arity: -4,
+  // A transaction or script would bring it to a leader of 0.6.
+  flags: ['write', 'denyoom', 'noscript', 'no_multi'],
+  categories: ['keyspace', 'dangerous'],
+  keys: [allKeys(1, 3, 'OW', 'update')],
+  note: 'Only in Folkmoot, for imports. `MRESTORE key unix-time-milliseconds dump ...` is RESTORE with REPLACE and ABSTTL for each key.',
+  startsIf: (connection: ClientConnection): boolean => versionObstacleOf(connection) !== null,
+  start(connection: ClientConnection): void {
+    throw replyError(`ERR ${versionObstacleOf(connection)}`);
+  },
+  run(context: CommandContext): void {
+    const { request } = context;
+    if (request.count % 3 !== 1) throw replyError(arityText('mrestore'));
+    const gathering = new Gathering();
+    const keys: RestoredKey[] = [];
+    for (let index = 1; index < request.count; index += 3) {
+      const expire_ms = parseTtl(context, index + 1);
+      keys.push({ key: context.key(index), value: parseDump(request.bytes(index + 2), gathering), expire_ms });
+    }
+    const use = { used_ms: context.now_ms, frequency: FREQUENCY_NEW };
+    try {
+      for (const each of keys) restoreKey(context, each, use);
+    } catch (error) {
+      // A document is parsed when it is written. Only a refusal takes back the keys before it.
+      throw error instanceof ReplyError ? new AbandonedError(error.message) : error;
     }
     context.reply.ok();
   },

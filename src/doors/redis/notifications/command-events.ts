@@ -46,6 +46,7 @@ const CAUSES = {
   expire: 'pexpire expireat pexpireat getex persist',
   copy_to: 'copy',
   rename: 'renamenx',
+  restore: 'mrestore',
   'json.del': 'json.forget',
 };
 const EVENT_OF = new Map(

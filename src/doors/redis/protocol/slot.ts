@@ -2,6 +2,7 @@
  * Which slot a key belongs to: CRC16 (XMODEM) of the key, or of its hash tag, modulo 16384, as the Redis Cluster
  * specification says. A hash tag is what stands between the first `{` and the first `}` after it, unless that is empty.
  */
+import { copyText } from '../../../base/copy-bytes.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 
 const CRC16 = new Uint16Array(256);
@@ -36,8 +37,10 @@ function advanced(crc: number, byte: number): number {
   return ((crc << 8) & 0xffff) ^ (CRC16[(crc >>> 8) ^ byte] as number);
 }
 
+const scratch = Buffer.alloc(256);
+
 /** The slot of a key given as a latin1 string. */
 export function slotOfString(key: string): number {
-  const bytes = Buffer.from(key, 'latin1');
-  return slotOf(bytes, 0, bytes.length);
+  const bytes = key.length <= scratch.length ? scratch : Buffer.allocUnsafe(key.length);
+  return slotOf(bytes, 0, copyText(key, bytes, 0));
 }

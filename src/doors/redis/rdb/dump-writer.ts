@@ -1,68 +1,98 @@
 /** Writes lengths, strings and numbers of the RDB format. */
-import { crc64 } from './crc64.ts';
+import { copyBytes, copyText } from '../../../base/copy-bytes.ts';
+import { appendCrc64 } from './crc64.ts';
 
 export const TRAILER_BYTES = 10;
+const FIRST_BYTES = 256;
 
 /** Collects the parts of a dump. */
 export class DumpWriter {
-  readonly #parts: Buffer[] = [];
+  #bytes = Buffer.allocUnsafe(FIRST_BYTES);
+  #size = 0;
+
+  /** Returns where the bytes go. It may replace `#bytes`. */
+  #reserve(count: number): number {
+    const at = this.#size;
+    this.#size += count;
+    if (this.#size <= this.#bytes.length) return at;
+    // With room for a trailer, so that one large string is copied once.
+    const grown = Buffer.allocUnsafe(Math.max(2 * this.#bytes.length, this.#size + TRAILER_BYTES));
+    copyBytes(this.#bytes, 0, at, grown, 0);
+    this.#bytes = grown;
+    return at;
+  }
 
   byte(value: number): void {
-    this.#parts.push(Buffer.from([value]));
+    const at = this.#reserve(1);
+    this.#bytes[at] = value;
   }
 
   length(value: number): void {
     if (value < 0x40) this.byte(value);
-    else if (value < 0x4000) this.#parts.push(Buffer.from([0x40 | (value >>> 8), value & 0xff]));
-    else {
-      const bytes = Buffer.from([0x80, 0, 0, 0, 0]);
-      bytes.writeUInt32BE(value, 1);
-      this.#parts.push(bytes);
+    else if (value < 0x4000) {
+      this.byte(0x40 | (value >>> 8));
+      this.byte(value & 0xff);
+    } else {
+      this.byte(0x80);
+      const at = this.#reserve(4);
+      this.#bytes.writeUInt32BE(value, at);
     }
   }
 
   bigLength(value: bigint): void {
-    const bytes = Buffer.alloc(9, 0x81);
-    bytes.writeBigUInt64BE(BigInt.asUintN(64, value), 1);
-    this.#parts.push(bytes);
+    this.byte(0x81);
+    const at = this.#reserve(8);
+    this.#bytes.writeBigUInt64BE(BigInt.asUintN(64, value), at);
   }
 
   /** Without a length before it. */
   raw(bytes: string | Buffer): void {
-    this.#parts.push(typeof bytes === 'string' ? Buffer.from(bytes, 'latin1') : bytes);
+    const at = this.#reserve(bytes.length);
+    if (typeof bytes === 'string') copyText(bytes, this.#bytes, at);
+    else copyBytes(bytes, 0, bytes.length, this.#bytes, at);
   }
 
   blob(bytes: Buffer): void {
     this.length(bytes.length);
-    this.#parts.push(bytes);
+    this.raw(bytes);
   }
 
   text(text: string): void {
-    this.blob(Buffer.from(text, 'latin1'));
+    this.length(text.length);
+    this.raw(text);
   }
 
   double(value: number): void {
-    const bytes = Buffer.allocUnsafe(8);
-    bytes.writeDoubleLE(value);
-    this.#parts.push(bytes);
+    const at = this.#reserve(8);
+    this.#bytes.writeDoubleLE(value, at);
   }
 
   moment(value: bigint): void {
-    const bytes = Buffer.allocUnsafe(8);
-    bytes.writeBigInt64LE(value);
-    this.#parts.push(bytes);
+    const at = this.#reserve(8);
+    this.#bytes.writeBigInt64LE(value, at);
   }
 
   /** Without a trailer. */
   toBuffer(): Buffer {
-    return Buffer.concat(this.#parts);
+    return this.#bytes.subarray(0, this.#size);
   }
 
   finish(version: number): Buffer {
-    const trailer = Buffer.allocUnsafe(TRAILER_BYTES);
-    trailer.writeUInt16LE(version, 0);
-    const bytes = Buffer.concat([...this.#parts, trailer]);
-    bytes.writeBigUInt64LE(crc64(bytes.subarray(0, bytes.length - 8)), bytes.length - 8);
-    return bytes;
+    this.#writeTrailer(version);
+    return this.toBuffer();
+  }
+
+  /** As `finish`, with one char a byte. The writer is empty afterwards. */
+  takeText(version: number): string {
+    this.#writeTrailer(version);
+    const text = this.#bytes.latin1Slice(0, this.#size);
+    this.#size = 0;
+    return text;
+  }
+
+  #writeTrailer(version: number): void {
+    const at = this.#reserve(TRAILER_BYTES);
+    this.#bytes.writeUInt16LE(version, at);
+    appendCrc64(this.#bytes, at + 2);
   }
 }

@@ -3,13 +3,13 @@
  * trailer, with the key between type and value.
  */
 
-import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
+import { type DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
 import { skipForeignValue, skipModuleData } from './foreign-value.ts';
 import { FUNCTION_MARK } from './functions.ts';
 import { isJsonId, MODULE_FORM } from './json.ts';
 import { RdbError, RdbUnsupportedError } from './rdb-error.ts';
-import { RdbReader } from './rdb-reader.ts';
-import { isKnownForm, RDB_VERSION_VALKEY, readValue } from './value.ts';
+import type { RdbReader } from './rdb-reader.ts';
+import { isKnownForm, RDB_VERSION_VALKEY, readValue, skipValue } from './value.ts';
 
 /** Redis 7.0's. */
 export const FILE_VERSION = 10;
@@ -45,8 +45,15 @@ const HINT_LENGTHS = new Map<number, number>([
   [Mark.sizes, 2],
 ]);
 
+/** The parts of a dump, as a file has them. */
+export interface RawValue {
+  readonly form: number;
+  readonly bytes: Buffer;
+  readonly version: number;
+}
+
 export type FileRecord =
-  | { readonly type: 'key'; readonly key: string; readonly dump: Buffer }
+  | ({ readonly type: 'key'; readonly key: string } & RawValue)
   /** A key whose type the door lacks. */
   | { readonly type: 'foreign'; readonly key: string; readonly typeName: string }
   /** Applies to the next key. */
@@ -67,27 +74,23 @@ export function readFileVersion(header: Buffer): number {
   return Number(digits);
 }
 
-/** The record that `bytes` begin with. Throws `RdbError`, also when it is not complete. */
-export function readRecord(bytes: Buffer, version: number): { record: FileRecord; size: number } {
-  const reader = new RdbReader(bytes, bytes.length);
+/** Throws `RdbError`, also when the record is not complete. `isChecked`: it has been read before, so its value need not be. */
+export function readRecord(reader: RdbReader, version: number, isChecked = false): FileRecord {
   const mark = reader.byte();
   const record = readMarked(reader, mark);
-  if (record !== undefined) return { record, size: reader.position };
+  if (record !== undefined) return record;
   const key = reader.string();
-  const isJson = mark === MODULE_FORM && isJsonId(bytes.subarray(reader.position));
+  const isJson = mark === MODULE_FORM && isJsonId(reader.rest());
   const typeName = isJson ? undefined : skipForeignValue(reader, mark, version);
-  if (typeName !== undefined) return { record: { type: 'foreign', key, typeName }, size: reader.position };
+  if (typeName !== undefined) return { type: 'foreign', key, typeName };
   if (!isJson && !isKnownForm(mark, version)) {
     throw new RdbUnsupportedError(
       `key ${JSON.stringify(key.slice(0, 200))} has type ${mark} of RDB version ${version}, which is not supported`,
     );
   }
   const start = reader.position;
-  readValue(reader, mark, version);
-  const writer = new DumpWriter();
-  writer.byte(mark);
-  writer.raw(bytes.subarray(start, reader.position));
-  return { record: { type: 'key', key, dump: writer.finish(version) }, size: reader.position };
+  (isChecked ? skipValue : readValue)(reader, mark, version);
+  return { type: 'key', key, form: mark, bytes: reader.since(start), version };
 }
 
 function readMarked(reader: RdbReader, mark: number): FileRecord | undefined {
@@ -143,13 +146,13 @@ export function writeDatabase(writer: DumpWriter, number: number): void {
   writer.length(number);
 }
 
-/** `expire_ms`: 0 for never. */
-export function writeKey(writer: DumpWriter, key: string, dump: Buffer, expire_ms: number): void {
+/** `dump`: one char a byte. `expire_ms`: 0 for never. */
+export function writeKey(writer: DumpWriter, key: string, dump: string, expire_ms: number): void {
   if (expire_ms > 0) {
     writer.byte(Mark.expiry);
     writer.moment(BigInt(expire_ms));
   }
-  writer.raw(dump.subarray(0, 1));
+  writer.byte(dump.charCodeAt(0));
   writer.text(key);
-  writer.raw(dump.subarray(1, -TRAILER_BYTES));
+  writer.raw(dump.slice(1, -TRAILER_BYTES));
 }

@@ -1,4 +1,5 @@
 /** LZF, by which Redis compresses longer strings in RDB and DUMP (liblzf's format). Only reading: we write them plain. */
+import { copyBytes } from '../../../base/copy-bytes.ts';
 import { RdbError } from './rdb-error.ts';
 
 const LITERAL_MAX = 32;
@@ -12,25 +13,20 @@ export function decompressLzf(source: Buffer, length: number): Buffer {
   const target = Buffer.allocUnsafe(length);
   let from = 0;
   let to = 0;
-  const next = (): number => {
-    if (from >= source.length) throw new RdbError('a compressed string is cut off');
-    from += 1;
-    return source[from - 1] as number;
-  };
   while (from < source.length) {
-    const control = next();
+    const control = source[from++] as number;
     if (control < LITERAL_MAX) {
-      const count = control + 1;
-      if (from + count > source.length || to + count > length) throw new RdbError('a compressed string is too long');
-      source.copy(target, to, from, from + count);
-      from += count;
-      to += count;
+      const end = from + control + 1;
+      if (end > source.length || to + control >= length) throw new RdbError('a compressed string is too long');
+      to = copyBytes(source, from, end, target, to);
+      from = end;
       continue;
     }
     let count = control >>> 5;
-    if (count === LONG_LENGTH) count += next();
+    if (from + (count === LONG_LENGTH ? 2 : 1) > source.length) throw new RdbError('a compressed string is cut off');
+    if (count === LONG_LENGTH) count += source[from++] as number;
     count += 2;
-    let copyFrom = to - ((control & 0x1f) << 8) - next() - 1;
+    let copyFrom = to - ((control & 0x1f) << 8) - (source[from++] as number) - 1;
     if (copyFrom < 0 || to + count > length) throw new RdbError('a compressed string points outside');
     // Byte by byte: the copy may run into what it writes.
     for (; count > 0; count -= 1, copyFrom += 1, to += 1) target[to] = target[copyFrom] as number;

@@ -109,13 +109,44 @@ export class RdbReader {
   }
 
   bytes(length: number): Buffer {
+    return this.since(this.#takeString(length));
+  }
+
+  #takeString(length: number): number {
     if (length > STRING_BYTES_MAX) throw new RdbError('a string is too long');
-    const from = this.#take(length);
-    return this.#bytes.subarray(from, from + length);
+    return this.#take(length);
   }
 
   string(): string {
-    return this.blob().latin1Slice();
+    if (this.#isSpecial()) return this.blob().latin1Slice();
+    const from = this.#takeString(this.length());
+    return this.#bytes.latin1Slice(from, this.#at);
+  }
+
+  /** Passes over a blob. One that is compressed is not checked. */
+  skipBlob(): void {
+    if (!this.#isSpecial()) this.#takeString(this.length());
+    else if (((this.#bytes[this.#at] as number) & 0x3f) !== Special.compressed) this.blob();
+    else {
+      this.byte();
+      const packed = this.length();
+      this.length();
+      this.#takeString(packed);
+    }
+  }
+
+  #isSpecial(): boolean {
+    return (this.#bytes[this.#at] ?? 0) >>> 6 === 3;
+  }
+
+  /** What has been read from that position on. */
+  since(position: number): Buffer {
+    return this.#bytes.subarray(position, this.#at);
+  }
+
+  /** What has not been read yet. */
+  rest(): Buffer {
+    return this.#bytes.subarray(this.#at, this.#end);
   }
 
   double(): number {

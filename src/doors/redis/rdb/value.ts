@@ -6,7 +6,7 @@
  * up to 8.8 writes for the same types, and ziplists of older ones. The form decides, not the version.
  */
 
-import { crc64 } from './crc64.ts';
+import { endsWithCrc64 } from './crc64.ts';
 import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
 import { MODULE_FORM, type RdbJson, readJson, writeJson } from './json.ts';
 import { readIntset, readListpack, readZiplist } from './packed-formats.ts';
@@ -24,6 +24,8 @@ export const RDB_VERSION_VALKEY = 80;
 /** Redis 7.4's, for the same. */
 const RDB_VERSION_FIELDS = 12;
 const NEVER = -1n;
+/** So few are compared with each other: a `Set` enters each text in V8's table of strings. */
+const COMPARED_TEXTS_MAX = 16;
 
 export type RdbValue =
   | RdbStream
@@ -60,6 +62,17 @@ const Form = {
   stream5: 27,
 } as const;
 const FORMS: ReadonlySet<number> = new Set(Object.values(Form));
+const FORMS_OF_ONE_BLOB: ReadonlySet<number> = new Set([
+  Form.string,
+  Form.listZiplist,
+  Form.setIntset,
+  Form.sortedSetZiplist,
+  Form.hashZiplist,
+  Form.hashListpack,
+  Form.sortedSetListpack,
+  Form.setListpack,
+]);
+export const STRING_FORM = Form.string;
 export const STREAM_FORMS: readonly number[] = [Form.stream, Form.stream2, Form.stream3, Form.stream4, Form.stream5];
 
 export type Dialect = 'redis' | 'valkey';
@@ -68,9 +81,7 @@ export type Dialect = 'redis' | 'valkey';
 
 /** True when the checksum is right. */
 export function isDump(bytes: Buffer): boolean {
-  if (bytes.length < TRAILER_BYTES) return false;
-  const end = bytes.length - 8;
-  return bytes.readBigUInt64LE(end) === crc64(bytes.subarray(0, end));
+  return bytes.length >= TRAILER_BYTES && endsWithCrc64(bytes);
 }
 
 /** Reads a dump that `isDump`. Throws `RdbError`. */
@@ -94,8 +105,8 @@ export function readValue(reader: RdbReader, form: number, version: number): Rdb
   if (form === Form.string) return { type: 'string', value: reader.blob() };
   if (form === Form.list) return list(strings(reader, reader.count()));
   if (form === Form.listZiplist) return list(reader.packed(readZiplist));
-  if (form === Form.listQuicklist) return list(repeat(reader.count(), () => reader.packed(readZiplist)).flat());
-  if (form === Form.listQuicklist2) return list(repeat(reader.count(), () => quicklistNode(reader)).flat());
+  if (form === Form.listQuicklist) return list(joined(repeat(reader.count(), () => reader.packed(readZiplist))));
+  if (form === Form.listQuicklist2) return list(joined(repeat(reader.count(), () => quicklistNode(reader))));
   if (form === Form.set) return set(strings(reader, reader.count()));
   if (form === Form.setIntset) return set(reader.packed(readIntset));
   if (form === Form.setListpack) return set(reader.packed(readListpack));
@@ -112,10 +123,29 @@ export function readValue(reader: RdbReader, form: number, version: number): Rdb
   return readStream(reader, STREAM_FORMS.indexOf(form) + 1);
 }
 
+/** Finds the end of a value that has been read before. The usual forms are not decoded, and so not checked. */
+export function skipValue(reader: RdbReader, form: number, version: number): void {
+  if (FORMS_OF_ONE_BLOB.has(form)) reader.skipBlob();
+  else if (form === Form.list || form === Form.set || form === Form.hash) {
+    for (let left = reader.count() * (form === Form.hash ? 2 : 1); left > 0; left -= 1) reader.skipBlob();
+  } else if (form === Form.listQuicklist2 || form === Form.sortedSet) {
+    for (let left = reader.count(); left > 0; left -= 1) {
+      if (form === Form.listQuicklist2) reader.length();
+      reader.skipBlob();
+      if (form === Form.sortedSet) reader.double();
+    }
+  } else readValue(reader, form, version);
+}
+
 function repeat<T>(count: number, read: () => T): T[] {
   const parts: T[] = [];
   for (let index = 0; index < count; index += 1) parts.push(read());
   return parts;
+}
+
+/** Most lists have one node, and `flat` is slow. */
+function joined(nodes: readonly string[][]): string[] {
+  return nodes.length === 1 ? (nodes[0] as string[]) : nodes.flat();
 }
 
 function strings(reader: RdbReader, count: number): string[] {
@@ -207,10 +237,13 @@ function scoreOf(text: string): number {
 
 function sortedSet(entries: readonly { member: string; score: number }[]): RdbValue {
   if (entries.some(({ score }) => Number.isNaN(score))) throw new RdbError('a score is not a number');
-  if (new Set(notEmpty(entries).map(({ member }) => member)).size < entries.length) {
-    throw new RdbError('a member is there twice');
-  }
+  if (hasRepeats(notEmpty(entries).map(({ member }) => member))) throw new RdbError('a member is there twice');
   return { type: 'sortedSet', entries };
+}
+
+function hasRepeats(texts: readonly string[]): boolean {
+  if (texts.length > COMPARED_TEXTS_MAX) return new Set(texts).size < texts.length;
+  return texts.some((text, at) => texts.includes(text, at + 1));
 }
 
 function notEmpty<T>(elements: readonly T[]): readonly T[] {

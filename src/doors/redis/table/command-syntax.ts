@@ -86,6 +86,7 @@ keys: pattern
 scan: ${SCAN} [TYPE type]
 sort: ${SORT} [STORE destination]
 sort_ro: ${SORT}
+mrestore: (key unix-time-milliseconds payload)...
 restore: key milliseconds payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]
 wait: replicas milliseconds
 waitaof: count replicas milliseconds
