@@ -2,8 +2,8 @@
 
 import { partOf } from '../../src/base/memory-shares.ts';
 import { TABLETS_MAX } from '../../src/cluster/metadata/metadata.ts';
+import { RESULT_PAGE_BYTES_MAX } from '../../src/doors/cql/answer-limit.ts';
 import { NESTING_MAX } from '../../src/doors/cql/language/token-stream.ts';
-import { RESULT_PAGE_BYTES_MAX } from '../../src/doors/cql/planning/select-execution.ts';
 import { FRAME_BYTES_MAX } from '../../src/doors/cql/protocol/frames.ts';
 import { CLUSTERING_BYTES_MAX, KEY_VALUE_BYTES_MAX } from '../../src/doors/cql/rows/layout.ts';
 import { WRITE_BYTES_MAX } from '../../src/doors/cql/rows/write.ts';
@@ -38,7 +38,7 @@ import { LOADED_MAX } from '../../src/doors/redis/search/aggregate/loading.ts';
 import { UNBROKEN_WORK_MAX } from '../../src/doors/redis/search/aggregate/pipeline.ts';
 import { CURSORS_MAX, PAGE_BYTES_MAX } from '../../src/doors/redis/search/cluster/aggregate-cursors.ts';
 import { ALIASES_MAX, INDEXES_MAX } from '../../src/doors/redis/search/cluster/search-indexes.ts';
-import { ARGUMENT_BYTES_MAX, HELD_BYTES_MAX } from '../../src/doors/redis/search/cluster/search-run.ts';
+import { ARGUMENT_BYTES_MAX } from '../../src/doors/redis/search/cluster/search-run.ts';
 import { INDEXED_BYTES_MAX } from '../../src/doors/redis/search/extraction.ts';
 import { TERMS_MAX } from '../../src/doors/redis/search/index-part.ts';
 import { WORK_MAX } from '../../src/doors/redis/search/matching.ts';
@@ -104,6 +104,11 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'a sixth of the memory budget, and a third of the heap',
       '`ERR the command would hold more elements in memory`, and nothing is executed.',
     ],
+    [
+      'what searches, aggregations, their cursors and KEYS hold together on a node',
+      'an eighth of the memory budget, and a quarter of the heap',
+      '`ERR the answers that this node is making hold more than`; try again.',
+    ],
     ['a negative count of SRANDMEMBER, HRANDFIELD or ZRANDMEMBER', '-10,000,000'],
     ['the latest expiry time', 'the year 287396'],
     ['connections of a node', '10,000 (`maxclients`)', '`ERR max number of clients reached`'],
@@ -168,7 +173,6 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'the results of a search',
       `${count(RESULTS_MAX)} with the offset; ${bytes(RESULT_BYTES_MAX)}, at most a sixth of the memory`,
     ],
-    ['the results of all searches of a node', `${bytes(HELD_BYTES_MAX)}, at most a third of the memory`],
   ],
   'FT.AGGREGATE': [
     ['steps', `${count(STEPS_MAX)}, of ${bytes(PIPELINE_BYTES_MAX)} together`],
@@ -176,7 +180,7 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['levels in an expression', count(EXPRESSION_DEPTH_MAX)],
     [
       'memory',
-      `1/${count(1 / partOf('aggregation'))} of the node's, at most ${bytes(AGGREGATION_BYTES_MAX)}; twice that for all aggregations and cursors`,
+      `1/${count(1 / partOf('aggregation'))} of the node's, at most ${bytes(AGGREGATION_BYTES_MAX)}`,
     ],
     ['what one step reads and makes for one row', bytes(ROW_WORK_MAX)],
     [
@@ -192,7 +196,17 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   CQL: [
     ['a protocol message (frame)', bytes(FRAME_BYTES_MAX)],
-    ['a page of rows', bytes(RESULT_PAGE_BYTES_MAX), 'The page ends early.'],
+    ['a page of rows', `${bytes(RESULT_PAGE_BYTES_MAX)}, at most half of the next limit`, 'The page ends early.'],
+    [
+      'a result that is not paged, sorted groups, or the results of a vector search',
+      `1/${count(1 / partOf('cqlAnswer'))} of the memory budget, at most ${bytes(FRAME_BYTES_MAX)}`,
+      '`The result needs more than`, as an invalid request',
+    ],
+    [
+      'the elements of one row that a query or a condition reads',
+      'a sixth of the memory budget; an element counts as about 250 bytes and four times its value',
+      '`The collections of a row need more than`, and nothing is changed',
+    ],
     ['the values of one write', bytes(WRITE_BYTES_MAX)],
     ['a partition key', bytes(KEY_VALUE_BYTES_MAX)],
     [

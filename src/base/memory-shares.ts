@@ -33,8 +33,8 @@ export const SHARES = {
   fileIndexes: 1 / 8,
   /** Writes of all tablets that the store does not have yet. */
   unflushed: 1 / 8,
-  /** The rows of all running aggregations. */
-  aggregations: 1 / 8,
+  /** Answers that grow over several turns of the event loop (doors/common/gathering.ts). */
+  answers: 1 / 8,
   /** What the read cache has without borrowing. */
   readCache: 1 / 32,
   /** Matches that searches keep between their pieces. */
@@ -51,6 +51,8 @@ export type Share = keyof typeof SHARES;
 const PORTIONS = {
   /** A reply, a script or the results of a search. */
   request: { part: 1 / 6, of: 'clients' },
+  /** The answer to one CQL query, which is copied more often than a reply. */
+  cqlAnswer: { part: 1 / 8, of: 'clients' },
   /** One argument of a Redis command. */
   argument: { part: 1 / 16, of: 'clients' },
   /** The unfinished writes to one tablet. */
@@ -60,7 +62,7 @@ const PORTIONS = {
   /** The buffer that a busy link to another node keeps. */
   peerOutput: { part: 1 / 64, of: 'clients' },
   tabletUnflushed: { part: 1 / 32, of: 'unflushed' },
-  aggregation: { part: 1 / 16, of: 'aggregations' },
+  aggregation: { part: 1 / 16, of: 'answers' },
 } as const satisfies Record<string, { part: number; of: Share }>;
 
 export type Portion = keyof typeof PORTIONS;

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Gathering } from '../../doors/redis/collections/gathering.ts';
+import { commandLimit } from '../../doors/redis/collections/gathering.ts';
 import { startDoors } from '../../doors/redis/door.test-support.ts';
 import { ScanBookmarks } from '../../doors/redis/keys/scan-bookmarks.ts';
 import { exportRdbFile } from './export-file.ts';
@@ -31,16 +31,16 @@ test('a file has each key once, although SCAN begins a large slot again', async 
 
 test('a collection that is too large for DUMP is read by ordinary commands', async () => {
   const [doors, folder] = [await startDoors(1, 1), mkdtempSync(join(tmpdir(), 'folkmoot-export-'))];
-  const { bytes_max } = Gathering;
+  const { bytes_max } = commandLimit;
   onTestFinished(async () => {
-    Gathering.bytes_max = bytes_max;
+    commandLimit.bytes_max = bytes_max;
     await doors.stop();
     rmSync(folder, { recursive: true });
   });
   const client = await doors.single();
   const members = Array.from({ length: 1_000 }, (_, index) => `member-${index}-`);
   await client.call('SADD', 'large', ...members);
-  Gathering.bytes_max = 100_000;
+  commandLimit.bytes_max = 100_000;
   expect(await client.call('DUMP', 'large')).toMatch(/would hold more elements/);
   const path = join(folder, 'dump.rdb');
   await exportRdbFile(parseRedisUrl(`redis://127.0.0.1:${client.socket.remotePort}/0`, 0), path, () => {});

@@ -6,6 +6,7 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import type { PhaseWatch } from '../../common/phase-watch.ts';
 import { defectError } from '../defect.ts';
@@ -35,14 +36,14 @@ import { LiteralSlots } from './literal-slots.ts';
 import { decryptState, encryptingStates, maskingConditions } from './masking/masked-results.ts';
 import { TableMasks } from './masking/table-masks.ts';
 import { type ModificationPlan, type PlannedMutation, planModification } from './modification.ts';
-import { checkPosition } from './paging-state.ts';
+import type { PageSource } from './page-source.ts';
 import { PrepareContext } from './prepare-context.ts';
 import { requestStamp } from './request-stamp.ts';
 import { ResultWriter } from './result-writer.ts';
 import { executeRoleStatement, isRoleStatement } from './roles.ts';
 import { sandbox } from './routines/sandbox.ts';
 import { RowSelect } from './row-select.ts';
-import { type PageSource, SelectExecution } from './select-execution.ts';
+import { SelectExecution } from './select-execution.ts';
 import { SelectPlan } from './select-plan.ts';
 import { isSettingsTable, SettingPlan } from './settings.ts';
 import type { SizeEstimates } from './size-estimates.ts';
@@ -298,16 +299,10 @@ export class Engine implements StatementEngine {
     sink: ResultSink,
   ): void {
     const { rows, router, system, clock } = this.#options;
-    let isClients = pagingState !== null;
     const source: PageSource = plan.table.isSystem
       ? (reads, from, limit, owner) => owner.pageDone(readSystem(reads, from, limit, system(requester)))
-      : (reads, from, limit, owner) => {
-          if (isClients && from !== null) checkPosition(reads, from);
-          // Where the next ones begin is what reading has found.
-          isClients = false;
-          new PagedRead(rows, reads, from, limit, owner).start();
-        };
-    const key = router.view().clusterId;
+      : (reads, from, limit, owner) => new PagedRead(rows, reads, from, limit, owner).start();
+    const view = router.view();
     const execution = new SelectExecution(
       source,
       plan,
@@ -315,7 +310,8 @@ export class Engine implements StatementEngine {
       {
         pageSize: asked,
         pagingState,
-        key,
+        key: view.clusterId,
+        pagesMerged: hasVersion(view, ClusterVersion.v0_7),
         clock,
         callsFunctions,
         errorOf: this.#errorOfSelect,

@@ -1,4 +1,4 @@
-/** A page of groups ends behind a row. Its stored key is made of its cells where they tell it, and else read with them. */
+/** A page of groups or of merged partitions ends behind a row. Its stored key is made of its cells where they tell it, and else read with them. */
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { RowRead } from '../rows/commands.ts';
 import { clusteringKey, placeOfValues, rowKey, SPACE_BYTES } from '../rows/layout.ts';

@@ -4,9 +4,12 @@
  * (`checkPosition`), since a client may send the state of another query.
  *
  *   seal 8 bytes | version u8 | rows left u32 | read u32 | partition rows i32 | row
+ *
+ * From cluster version 7 on, a page of merged partitions ends with one such state for each, with its length u32 before it.
  */
 import { createHmac } from 'node:crypto';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
+import { ByteWriter } from '../protocol/byte-writer.ts';
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { RowRead } from '../rows/commands.ts';
 import { HEAD_BYTES, ROW_AREA, SPACE_BYTES, STATIC_AREA, slotOfKey, spaceBytes, tokenOfKey } from '../rows/layout.ts';
@@ -56,6 +59,28 @@ export function decodePagingState(bytes: Buffer, key: string, table: Table): Pag
   if (version !== versionOf(table)) throw migratedMeanwhile(table);
   const row = bytes.latin1Slice(STATE_HEAD_BYTES);
   return { position: { read, after: { row, partitionRows } }, left };
+}
+
+export interface MergedState {
+  readonly positions: readonly PagePosition[];
+  readonly left: number;
+}
+
+export function encodeMergedState({ positions, left }: MergedState, key: string, table: Table): Buffer {
+  const writer = new ByteWriter();
+  for (const position of positions) writer.bytes(encodePagingState({ position, left }, key, table));
+  return writer.take();
+}
+
+export function decodeMergedState(bytes: Buffer, key: string, table: Table): MergedState {
+  const states: PagingState[] = [];
+  for (let at = 0; at < bytes.length || states.length === 0;) {
+    if (at + 4 > bytes.length) throw invalidState();
+    const end = at + 4 + bytes.readUInt32BE(at);
+    states.push(decodePagingState(bytes.subarray(at + 4, end), key, table));
+    at = end;
+  }
+  return { positions: states.map(({ position }) => position), left: (states[0] as PagingState).left };
 }
 
 function versionOf({ unmigrated }: Table): number {

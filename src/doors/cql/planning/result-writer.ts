@@ -8,7 +8,11 @@ const FIRST_BYTES = threshold('cql.result.firstBytes', 256, 4);
 
 export class ResultWriter {
   rowCount = 0;
-  readonly #writer = new ByteWriter(FIRST_BYTES.value);
+  readonly #writer: ByteWriter;
+
+  constructor(firstBytes = FIRST_BYTES.value) {
+    this.#writer = new ByteWriter(firstBytes);
+  }
 
   get bytes(): number {
     return this.#writer.length;

@@ -8,11 +8,17 @@ export class RowCursor {
   readonly #pages: readonly Pick<RowPage, 'rowCount' | 'bytes'>[];
   #page = 0;
   #row = 0;
+  #start = 0;
   #at = 0;
 
   constructor(pages: readonly Pick<RowPage, 'rowCount' | 'bytes'>[], itemCount: number) {
     this.#pages = pages;
     this.cells = new Array<Cell>(itemCount).fill(null);
+  }
+
+  /** The current row as it lies in its page. */
+  get bytes(): Buffer {
+    return (this.#pages[this.#page] as RowPage).bytes.subarray(this.#start, this.#at);
   }
 
   /** False behind the last row. */
@@ -34,6 +40,7 @@ export class RowCursor {
       cells[item] = length < 0 ? null : bytes.subarray(at, at + length);
       if (length > 0) at += length;
     }
+    this.#start = this.#at;
     this.#at = at;
     this.#row += 1;
     return true;

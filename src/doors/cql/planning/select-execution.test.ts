@@ -6,8 +6,9 @@ import { StillClock } from '../rows/test-tablet.test-support.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import type { ResultSink } from '../session/engine.ts';
 import type { Evaluation } from '../types/value.ts';
+import type { PageSource } from './page-source.ts';
 import { PrepareContext } from './prepare-context.ts';
-import { type PageSource, SelectExecution } from './select-execution.ts';
+import { SelectExecution } from './select-execution.ts';
 import { SelectPlan } from './select-plan.ts';
 
 function never(): never {
@@ -41,6 +42,7 @@ async function answerOf(
       pageSize: 0,
       pagingState: null,
       key: '',
+      pagesMerged: true,
       callsFunctions: false,
       clock: new StillClock(),
       errorOf: (error: unknown) => error as CqlError,

@@ -1,37 +1,48 @@
-/** One execution of a SELECT: pages of rows, made into the rows of the result. */
+/**
+ * One execution of a SELECT: pages of rows, made into the rows of the result. What it holds is counted (common/gathering.ts). Where the
+ * node has no room for that, it is given up, and another execution of the same statement takes its place later.
+ */
 
 import type { Clock } from '../../../base/clock.ts';
 import { bytesText } from '../../../base/count.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { answerShare, LastingGathering, LONG_BYTES } from '../../common/gathering.ts';
+import { answerLimit } from '../answer-limit.ts';
 import { type CqlError, clientGone } from '../errors.ts';
 import type { PagePosition } from '../routing/paged-read.ts';
-import type { RowPage, RowRead } from '../rows/commands.ts';
+import type { RowRead } from '../rows/commands.ts';
 import { NearestRows } from '../rows/nearest-rows.ts';
 import type { ResultSink } from '../session/engine.ts';
-import { compareValues } from '../types/compare.ts';
 import type { Cell } from '../types/composite.ts';
 import type { Evaluation } from '../types/value.ts';
 import { Grouping } from './grouping.ts';
-import { decodePagingState, encodePagingState } from './paging-state.ts';
-import { ResultWriter } from './result-writer.ts';
+import { MergedPartitions } from './merged-partitions.ts';
+import type { PageOfRows, PageOwner, PageSource } from './page-source.ts';
+import {
+  checkPosition,
+  decodeMergedState,
+  decodePagingState,
+  encodeMergedState,
+  encodePagingState,
+} from './paging-state.ts';
+import { encodeRow, ResultRows } from './result-rows.ts';
 import { RowCursor } from './row-cells.ts';
 import type { SelectPlan } from './select-plan.ts';
 import type { RowEvaluation } from './selection.ts';
+import { SortedRows } from './sorted-rows.ts';
 
 /** Rows that are read at once where all of them have to be looked at. */
 const GATHERED_ROWS = threshold('cql.select.gatheredRows', 10_000);
 /** For a statement with functions of users, in one turn of the event loop. */
 const SLICE_MS = 10;
-
-/**
- * A page that has reached this ends, though it is not full. That allows 6 KB a row at the drivers' usual page size, and is far below
- * the largest frame. A page is copied and framed in one turn of the event loop, which is why it is not more.
- */
-export const RESULT_PAGE_BYTES_MAX = 32 * 1_024 * 1_024;
-const SHORT_PAGE = `This page ends at ${bytesText(RESULT_PAGE_BYTES_MAX)}, before it is full. The other rows are on the next pages.`;
+/** Sorting takes fewer reads than merging, and is given up for that when it holds so much. */
+const SORTED_BYTES_MAX = threshold('cql.select.sortedBytes', 8 * 1_024 * 1_024);
+/** A page also ends when it takes this part of the memory of an answer, with what a merge has read ahead. */
+const FULL_PART = 3 / 4;
 
 /** Nothing is read there any more. */
 const BEHIND_ALL: PagePosition = { read: 0xffffffff, after: null };
+const NO_ROWS: readonly Buffer[] = [];
 
 export interface SelectOptions {
   /** 0: all rows at once. */
@@ -39,6 +50,8 @@ export interface SelectOptions {
   readonly pagingState: Buffer | null;
   /** Seals paging states. */
   readonly key: string;
+  /** All nodes can go on from a page of merged partitions. */
+  readonly pagesMerged: boolean;
   readonly clock: Pick<Clock, 'endOfTurn' | 'monotonic_ms'>;
   /** What the client is told of an exception. */
   readonly errorOf: (error: unknown) => CqlError;
@@ -46,53 +59,52 @@ export interface SelectOptions {
   readonly callsFunctions: boolean;
 }
 
-/** What one page of the reads has given. */
-export interface PageOfRows {
-  readonly error: CqlError | null;
-  readonly rowCount: number;
-  readonly pages: readonly Pick<RowPage, 'rowCount' | 'bytes'>[];
-  /** Null after the last page. */
-  readonly next: PagePosition | null;
+/** What an execution leaves to the one that takes its place. */
+interface Carried {
+  readonly gathering: LastingGathering;
+  /** It has had its turn among the long pages of its connection. */
+  isLong: boolean;
+  isMerged: boolean;
 }
 
-/** Gives the next page of at most `limit` rows to `owner.pageDone`, now or later. */
-export type PageSource = (
-  reads: readonly RowRead[],
-  from: PagePosition | null,
-  limit: number,
-  owner: { readonly isAbandoned: boolean; pageDone(page: PageOfRows): void },
-) => void;
-
-export class SelectExecution {
+export class SelectExecution implements PageOwner {
   readonly #source: PageSource;
   readonly #plan: SelectPlan;
   readonly #at: RowEvaluation;
   readonly #options: SelectOptions;
   readonly #sink: ResultSink;
+  readonly #carried: Carried;
   readonly #reads: readonly RowRead[];
   #left: number;
-  readonly #writer = new ResultWriter();
+  readonly #rows: ResultRows;
   #grouping: Grouping | null = null;
+  #sorted: SortedRows | undefined;
+  #merged: MergedPartitions | undefined;
+  readonly #nearest: NearestRows | undefined;
   /** Where the page before has ended. */
   #from: PagePosition | null = null;
   /** How many rows the last read for groups has asked for. */
   #gathered = 0;
-  // Keys and values of rows that are put in order.
-  readonly #sorted: { readonly keys: readonly Cell[]; readonly values: readonly Cell[] }[] = [];
-  readonly #nearest: NearestRows | undefined;
-  #plain: Buffer[] = [];
-  #plainBytes = 0;
-  /** Of this page so far, where rows are neither grouped nor put in order. */
-  #pageRows = 0;
-  #isLong = false;
+  #aheadBytes = 0;
+  /** It has been answered, or given up. */
+  #isOver = false;
 
   /** Throws what is wrong with the values. */
-  constructor(source: PageSource, plan: SelectPlan, at: Evaluation, options: SelectOptions, sink: ResultSink) {
+  constructor(
+    source: PageSource,
+    plan: SelectPlan,
+    at: Evaluation,
+    options: SelectOptions,
+    sink: ResultSink,
+    carried: Carried = { gathering: new LastingGathering(answerLimit), isLong: false, isMerged: false },
+  ) {
     this.#source = source;
     this.#plan = plan;
     this.#at = { bound: at.bound, environment: at.environment, cells: [], aggregates: [] };
     this.#options = options;
     this.#sink = sink;
+    this.#carried = carried;
+    this.#rows = new ResultRows(carried.gathering);
     this.#left = plan.limit(at);
     const nearest = plan.search?.nearest(at, this.#left);
     this.#nearest = nearest && new NearestRows(nearest);
@@ -101,60 +113,142 @@ export class SelectExecution {
   }
 
   get isAbandoned(): boolean {
-    return this.#sink.isAbandoned === true;
+    return this.#isOver || this.#sink.isAbandoned === true;
   }
 
   start(): void {
     const { pagingState, key } = this.#options;
-
-    if (pagingState !== null && !this.#isWhole()) {
-      const state = decodePagingState(pagingState, key, this.#plan.table);
+    const { table, isMergeable } = this.#plan;
+    if (this.#carried.isMerged || (isMergeable && pagingState !== null)) this.#beginMerge();
+    else if (pagingState !== null && !this.#isWhole()) {
+      const state = decodePagingState(pagingState, key, table);
       if (state.position.read === BEHIND_ALL.read) {
-        this.#sink.rows(this.#plan.selection.columns, 0, Buffer.alloc(0), null);
+        this.#answer(null);
         return;
       }
+      // A system table checks its own positions.
+      if (!table.isSystem) checkPosition(this.#reads, state.position);
       this.#from = state.position;
       this.#left = state.left;
     }
     this.#read(this.#from);
   }
 
-  /** One page: rows that are put in order, aggregates of all rows, and groups whose position cannot be told. */
+  #beginMerge(): void {
+    const { pagingState, key } = this.#options;
+    const state = pagingState === null ? undefined : decodeMergedState(pagingState, key, this.#plan.table);
+    const positions = state?.positions ?? [];
+    for (const position of positions) checkPosition(this.#reads, position);
+    this.#left = state?.left ?? this.#left;
+    this.#merged = new MergedPartitions(this.#source, this.#plan, this.#reads, positions, this.#carried.gathering);
+  }
+
+  /** One page: rows that are sorted, aggregates of all rows, and groups whose position cannot be told. */
   #isWhole(): boolean {
     const { order, isGathered, groupBy } = this.#plan;
+    if (this.#merged !== undefined) return false;
     return order.length > 0 || this.#nearest !== undefined || (isGathered && groupBy.length === 0);
   }
 
-  /** The most rows that this page of the result may have. */
+  /** The most rows that this page of the result may have. Ordered partitions fill a page, however few rows the client asks for. */
   #room(): number {
     const { pageSize } = this.#options;
-    return pageSize > 0 && !this.#isWhole() ? Math.min(pageSize - this.#pageRows, this.#left) : this.#left;
+    const isPaged = pageSize > 0 && !this.#isWhole() && this.#merged === undefined;
+    return isPaged ? Math.min(pageSize, this.#left) : this.#left;
   }
 
   #read(from: PagePosition | null): void {
-    this.#source(this.#reads, from, this.#rowsToRead(), this);
+    if (this.#merged === undefined) this.#source(this.#reads, from, this.#rowsToRead(), this);
+    else this.#merged.read(Math.min(this.#rowsToRead(), GATHERED_ROWS.value), this);
   }
 
   #rowsToRead(): number {
     if (this.#isWhole()) return GATHERED_ROWS.value;
-    if (!this.#plan.isGathered) return this.#room();
+    if (!this.#plan.isGathered) return this.#room() - this.#rows.rowCount;
     // The size of groups is not known: doubling reads at most about twice what the page needs.
     this.#gathered = Math.min(GATHERED_ROWS.value, Math.max(this.#room() + 1, 2 * this.#gathered));
     return this.#gathered;
   }
 
-  /** Pages under a lease are answered within `#read`: others get their turn between two of them. */
+  // ---- room
+
   #readOn(next: PagePosition): void {
+    const { gathering, isLong } = this.#carried;
+    const goOn = (): void => this.#nextTurn(() => this.#read(next));
+    if (gathering.bytes < LONG_BYTES.value) goOn();
+    else if (!isLong) this.#awaitConnection(goOn);
+    else if (this.#hasRoom()) goOn();
+  }
+
+  /** A client that does not read its answers must not keep the node's room from others. */
+  #awaitConnection(goOn: () => void): void {
+    const carried = this.#carried;
+    this.#sink.whenRoom(() => {
+      carried.isLong = true;
+      if (this.#isOver) this.#beginAnew();
+      else if (this.#hasRoom()) goOn();
+    });
+    if (carried.isLong || answerShare.letsRest(carried.gathering)) return;
+    this.#letGo();
+    carried.gathering.close();
+  }
+
+  /** Without room, it is given up. */
+  #hasRoom(): boolean {
+    const { gathering } = this.#carried;
+    if (answerShare.admits(gathering)) return true;
+    this.#letGo();
+    answerShare.giveWay(gathering, () => this.#beginAnew());
+    return false;
+  }
+
+  readsAhead(bytes: number): void {
+    if (this.#isOver) return;
+    this.#countAhead(bytes);
+    if (this.#carried.gathering.bytes >= LONG_BYTES.value) this.#hasRoom();
+  }
+
+  /** What is read ahead has bounds of its own, and is no reason for a refusal. */
+  #countAhead(bytes: number): void {
+    const { gathering } = this.#carried;
+    gathering.release(this.#aheadBytes);
+    this.#aheadBytes = Math.min(bytes, answerLimit.bytes_max - gathering.bytes);
+    gathering.add(this.#aheadBytes);
+  }
+
+  /** What waits for its turn still refers to this execution. */
+  #letGo(): void {
+    this.#isOver = true;
+    this.#grouping?.abandon();
+    this.#grouping = null;
+    this.#sorted = undefined;
+    this.#merged = undefined;
+    this.#rows.clear();
+  }
+
+  #beginAnew(): void {
+    this.#nextTurn(() =>
+      new SelectExecution(this.#source, this.#plan, this.#at, this.#options, this.#sink, this.#carried).start(),
+    );
+  }
+
+  /** Pages under a lease are answered within `#read`: others get their turn between two of them. */
+  #nextTurn(step: () => void): void {
     this.#options.clock.endOfTurn(() => {
       try {
-        this.#read(next);
+        if (this.#sink.isAbandoned === true) throw clientGone();
+        step();
       } catch (error) {
         this.#fail(error);
       }
     });
   }
 
+  // ---- rows
+
   pageDone(read: PageOfRows): void {
+    if (this.#isOver) return;
+    if (this.#aheadBytes > 0) this.#countAhead(0);
     if (read.error !== null) this.#fail(read.error);
     else if (this.#plan.selection.isPlain && !this.#plan.isGathered && !this.#isWhole()) {
       this.#passOn(read);
@@ -164,11 +258,8 @@ export class SelectExecution {
   /** Rows that are those of the result as they come. */
   #passOn(read: PageOfRows): void {
     try {
-      for (const { bytes } of read.pages) {
-        this.#plain.push(bytes);
-        this.#plainBytes += bytes.length;
-      }
-      this.#givePage(read);
+      for (const { rowCount, bytes } of read.pages) this.#rows.addEncoded(rowCount, bytes);
+      this.#endPieceOfRows(read);
     } catch (error) {
       this.#fail(error);
     }
@@ -190,10 +281,9 @@ export class SelectExecution {
           return;
         }
       }
-      if (this.#grouping !== null) this.#endPageOfGroups(read, this.#grouping);
-      else if (!this.#isWhole()) this.#givePage(read);
-      else if (read.next !== null) this.#readOn(read.next);
-      else this.#finish(null);
+      if (this.#grouping !== null) this.#endPieceOfGroups(read, this.#grouping);
+      else if (this.#isWhole()) this.#endPieceOfSorted(read);
+      else this.#endPieceOfRows(read);
     } catch (error) {
       this.#fail(error);
     }
@@ -206,68 +296,56 @@ export class SelectExecution {
     if (nearest !== undefined) return () => this.#addIfNear(nearest);
     if (!isGathered) {
       if (this.#isWhole()) return () => this.#addToSorted(selection.values(at), at.cells);
-      return () => this.#writer.row(selection.values(at));
+      return () => this.#rows.add(selection.values(at));
     }
-    // Made only now, when the source has checked the client's position.
+    // Made only now, when the client's position has been checked.
     this.#grouping ??= new Grouping(this.#plan, at, this.#from?.after ?? null);
     const grouping = this.#grouping;
-    const room = this.#room();
     return () => {
       if (grouping.isAtBoundary) this.#endGroup(grouping);
-      if (this.#writer.rowCount < room) grouping.add();
+      if (this.#takesGroups()) grouping.add();
     };
   }
 
-  #fail(error: unknown): void {
-    this.#grouping?.abandon();
-    this.#sink.error(this.#options.errorOf(error));
+  #endPieceOfRows(read: PageOfRows): void {
+    const { rowCount } = this.#rows;
+    const next = rowCount < this.#left ? (read.next ?? this.#afterFullPage()) : null;
+    if (next === null || rowCount === this.#room()) this.#answer(next);
+    else if (this.#isPageFull()) this.#answerEarly(next);
+    else this.#readOn(next);
   }
 
-  #givePage(read: PageOfRows): void {
-    const { selection } = this.#plan;
-    this.#left -= read.rowCount;
-    this.#pageRows += read.rowCount;
-    const next = this.#left > 0 ? (read.next ?? this.#afterFullPage(this.#pageRows)) : null;
-    if (next !== null && this.#room() > 0) {
-      // A client that wants everything at once gets it, however large it is.
-      if (this.#options.pageSize === 0 || this.#plainBytes + this.#writer.bytes < RESULT_PAGE_BYTES_MAX) {
-        this.#fillPage(next);
-        return;
-      }
-      this.#sink.warn(SHORT_PAGE);
-    }
-    const state =
-      next === null
-        ? null
-        : encodePagingState({ position: next, left: this.#left }, this.#options.key, this.#plan.table);
-    if (selection.isPlain) {
-      const rows = this.#plain.length === 1 ? (this.#plain[0] as Buffer) : Buffer.concat(this.#plain);
-      this.#sink.rows(selection.columns, this.#pageRows, rows, state);
-    } else this.#sink.rows(selection.columns, this.#writer.rowCount, this.#writer.take(), state);
-  }
-
-  #fillPage(next: PagePosition): void {
-    if (this.#isLong) this.#readOn(next);
-    else this.#sink.whenRoom(() => this.#readOn(next));
-    this.#isLong = true;
+  /** A client that wants everything at once gets that, or a refusal. */
+  #isPageFull(): boolean {
+    const { pageSize, pagesMerged } = this.#options;
+    const { rowCount, bytes } = this.#rows;
+    if (pageSize <= 0 || rowCount === 0 || (this.#merged !== undefined && !pagesMerged)) return false;
+    return bytes >= answerLimit.page_bytes || this.#carried.gathering.bytes >= answerLimit.bytes_max * FULL_PART;
   }
 
   /** As in Cassandra a full page has another one behind it, be it empty: there are programs that ask until one is not full. */
-  #afterFullPage(rowCount: number): PagePosition | null {
+  #afterFullPage(): PagePosition | null {
     const { pageSize } = this.#options;
-    const { table, where } = this.#plan;
+    const { table, where, order } = this.#plan;
     // Each of these partitions is one row, and it has been given.
     if (table.clustering.length === 0 && where.hasPartition) return null;
-    return pageSize > 0 && rowCount >= pageSize ? BEHIND_ALL : null;
+    return pageSize > 0 && order.length === 0 && this.#rows.rowCount >= pageSize ? BEHIND_ALL : null;
   }
 
-  #endPageOfGroups(read: PageOfRows, grouping: Grouping): void {
-    const room = this.#room();
-    if (this.#writer.rowCount === room) this.#finish(room < this.#left ? grouping.position(this.#reads) : null);
+  // ---- groups
+
+  #takesGroups(): boolean {
+    return this.#rows.rowCount < this.#room() && !this.#isPageFull();
+  }
+
+  #endPieceOfGroups(read: PageOfRows, grouping: Grouping): void {
+    const { rowCount } = this.#rows;
+    if (rowCount === this.#room()) this.#answer(rowCount < this.#left ? grouping.position(this.#reads) : null);
+    else if (this.#isPageFull()) this.#answerEarly(grouping.position(this.#reads));
     else if (read.next !== null) this.#readOn(read.next);
     else {
       this.#endGroup(grouping);
-      this.#finish(room < this.#left ? this.#afterFullPage(this.#writer.rowCount) : null);
+      this.#answer(this.#room() < this.#left ? this.#afterFullPage() : null);
     }
   }
 
@@ -275,47 +353,71 @@ export class SelectExecution {
     const group = grouping.end();
     if (group === null) return;
     // Groups of several partitions are put in order before they are limited, as rows are.
-    if (this.#plan.order.length === 0) this.#writer.row(group.values);
+    if (this.#plan.order.length === 0) this.#rows.add(group.values);
     else this.#addToSorted(group.values, group.first);
   }
 
+  // ---- sorted rows
+
+  get #sortedRows(): SortedRows {
+    this.#sorted ??= new SortedRows(this.#plan, this.#left, this.#carried.gathering);
+    return this.#sorted;
+  }
+
   #addToSorted(values: readonly Cell[], cells: readonly Cell[]): void {
-    const { order, selection } = this.#plan;
-    const keys = order.map(({ column }) => copy(cells[selection.placeOf(column)] ?? null));
-    this.#sorted.push({ keys, values: values.map(copy) });
+    this.#sortedRows.add(encodeRow(values, this.#carried.gathering), cells);
   }
 
   #addIfNear(nearest: NearestRows): void {
     const { selection } = this.#plan;
     const place = nearest.admit(this.#at.cells[selection.placeOf(nearest.column)] ?? null);
-    if (place === undefined) return;
-    this.#sorted.splice(place, 0, { keys: [], values: selection.values(this.#at).map(copy) });
-    if (this.#sorted.length > this.#left) this.#sorted.pop();
+    if (place !== undefined)
+      this.#sortedRows.insert(place, encodeRow(selection.values(this.#at), this.#carried.gathering));
   }
 
-  #finish(next: PagePosition | null): void {
-    const { selection, order } = this.#plan;
-    this.#sorted.sort((a, b) => {
-      for (const [i, { column, isDescending }] of order.entries()) {
-        const [x, y] = [a.keys[i] ?? null, b.keys[i] ?? null];
-        if (x === y) continue;
-        // A column that a row leaves out is first in the stored order, whichever way the values go.
-        const nulls = (x === null) === column.isDescending ? 1 : -1;
-        const by = x === null || y === null ? nulls : compareValues(column.type, x, y);
-        if (by !== 0) return isDescending ? -by : by;
-      }
-      return 0;
-    });
-    for (const { values } of this.#sorted.slice(0, this.#left)) this.#writer.row(values);
-    const { rowCount } = this.#writer;
-    const state =
-      next === null
-        ? null
-        : encodePagingState({ position: next, left: this.#left - rowCount }, this.#options.key, this.#plan.table);
-    this.#sink.rows(selection.columns, rowCount, this.#writer.take(), state);
+  #endPieceOfSorted({ next }: PageOfRows): void {
+    const carried = this.#carried;
+    const sortedBytes_max = Math.min(SORTED_BYTES_MAX.value, answerLimit.page_bytes / 2);
+    if (next === null) this.#answer(null);
+    else if (!this.#plan.isMergeable || carried.gathering.bytes < sortedBytes_max) this.#readOn(next);
+    else {
+      this.#letGo();
+      carried.gathering.clear();
+      carried.isMerged = true;
+      this.#beginAnew();
+    }
   }
-}
 
-function copy(cell: Cell): Cell {
-  return cell === null ? null : Buffer.from(cell);
+  // ---- the end
+
+  #answerEarly(next: PagePosition): void {
+    const bytes = bytesText(answerLimit.page_bytes);
+    this.#sink.warn(`This page ends at ${bytes}, before it is full. The other rows are on the next pages.`);
+    this.#answer(next);
+  }
+
+  #answer(next: PagePosition | null): void {
+    for (const row of this.#sorted?.take() ?? NO_ROWS) this.#rows.addEncoded(1, row);
+    const { rowCount } = this.#rows;
+    const state = next && this.#stateAt(next, this.#left - rowCount);
+    const rows = this.#rows.take();
+    this.#isOver = true;
+    this.#carried.gathering.close();
+    this.#sink.rows(this.#plan.selection.columns, rowCount, rows, state);
+  }
+
+  #stateAt(position: PagePosition, left: number): Buffer {
+    const { key } = this.#options;
+    const { table } = this.#plan;
+    const positions = this.#merged?.positions();
+    return positions
+      ? encodeMergedState({ positions, left }, key, table)
+      : encodePagingState({ position, left }, key, table);
+  }
+
+  #fail(error: unknown): void {
+    this.#letGo();
+    this.#carried.gathering.close();
+    this.#sink.error(this.#options.errorOf(error));
+  }
 }

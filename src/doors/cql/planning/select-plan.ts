@@ -63,7 +63,7 @@ export class SelectPlan {
 
     const compared = [...order, ...(this.search === undefined ? [] : [this.search])];
     const extra = [
-      ...(this.groupBy.length === 0 ? [] : positionItems(table)),
+      ...(this.groupBy.length > 0 || order.length > 0 ? positionItems(table) : []),
       ...compared.map(({ column }) => ({ column, what: 'value' as const })),
     ];
     this.selection = new Selection(table, statement.selectors, statement.isJson, extra, context, maskers);
@@ -88,6 +88,11 @@ export class SelectPlan {
   /** Each row of the result is made of a group of rows, or of all. */
   get isGathered(): boolean {
     return this.selection.isAggregate || this.groupBy.length > 0;
+  }
+
+  /** Its partitions give their rows in the order of the result (merged-partitions.ts). Decimal keys do not until they are migrated. */
+  get isMergeable(): boolean {
+    return this.order.length > 0 && !this.isGathered && !this.table.isSystem && this.table.unmigrated === undefined;
   }
 
   /** Clients are told of reads that grow with the table. */

@@ -12,8 +12,8 @@ import { systemRows } from '../schema/system/system-tables.ts';
 import type { Cell } from '../types/composite.ts';
 import { tokenToBigInt } from '../types/token.ts';
 import { systemKey } from './group-position.ts';
+import type { PageOfRows } from './page-source.ts';
 import { ResultWriter } from './result-writer.ts';
-import type { PageOfRows } from './select-execution.ts';
 
 type SystemRow = readonly Cell[];
 

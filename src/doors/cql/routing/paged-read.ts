@@ -26,6 +26,8 @@ export interface PagePosition {
 export interface PagedReadOwner {
   /** Nobody waits for the rows any more: the read fails after its next piece. */
   readonly isAbandoned?: boolean;
+  /** The read is not done, and holds so many bytes meanwhile. */
+  readsAhead?(bytes: number): void;
   /** `error`, or `rowCount`, `pages` and `next`, are set. Called once. */
   pageDone(read: PagedRead): void;
 }
@@ -89,6 +91,8 @@ export class PagedRead {
   readonly #partsPerTurn: number;
   readonly #bytes_max: number;
   #bytes = 0;
+  /** Also of the parts that are not given out. */
+  #readBytes = 0;
   #isOver = false;
   #isAdvancing = false;
 
@@ -194,9 +198,10 @@ export class PagedRead {
       return;
     }
     this.#take(part, page);
-    if (part.isDone) this.#advance();
     // Reads under a lease are answered within `submit`: others get their turn between two pieces.
-    else this.#services.clock.endOfTurn(() => this.#submitAgain(part));
+    if (!part.isDone) this.#services.clock.endOfTurn(() => this.#submitAgain(part));
+    if (part.isDone) this.#advance();
+    else if (!this.#isAdvancing) this.#owner.readsAhead?.(this.#readBytes);
   }
 
   #submitAgain(part: Part): void {
@@ -207,6 +212,7 @@ export class PagedRead {
     if (page.rowCount > 0) part.pages.push(page);
     part.rowCount += page.rowCount;
     part.bytes += page.bytes.length;
+    this.#readBytes += page.bytes.length;
     if (page.last !== null) part.after = page.last;
     part.more = page.more;
     part.isDone = !page.more || part.rowCount >= this.#limit - this.rowCount || part.bytes >= this.#bytes_max;
@@ -230,6 +236,7 @@ export class PagedRead {
       this.#submit(part);
     }
     this.#isAdvancing = false;
+    if (!this.#isOver) this.#owner.readsAhead?.(this.#readBytes);
   }
 
   /** Moves the rows of parts that are done, in their order, to the page. */

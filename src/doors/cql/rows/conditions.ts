@@ -1,4 +1,5 @@
 /** IF: conditions on rows of one partition, evaluated in the transaction of the write that they guard. */
+import { rowLimit } from '../answer-limit.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Column } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
@@ -11,7 +12,7 @@ import { collectionsAmong } from './projection.ts';
 import { isElementValue } from './row-value.ts';
 import { NO_PICKS, RowView } from './row-view.ts';
 
-const view = new RowView();
+const view = new RowView({ limit: rowLimit });
 const page = new PageWriter();
 
 /** Null when all conditions hold; else the rows as they are. */

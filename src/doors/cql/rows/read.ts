@@ -9,6 +9,7 @@ import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
+import { rowLimit } from '../answer-limit.ts';
 import type { Column, Table } from '../schema/model.ts';
 import type { Cell } from '../types/composite.ts';
 import { afterPrefix } from '../types/key-format.ts';
@@ -48,7 +49,7 @@ const PROBED_ROW_BYTES = 3_072;
 /** A scan for picked elements walks through so many of a row. Beyond that it is cheaper to look them up, and to begin a new scan. */
 const WALKED_ELEMENTS_MAX = threshold('cql.read.walkedElements', 16);
 
-const view = new RowView();
+const view = new RowView({ limit: rowLimit });
 const page = new PageWriter();
 
 /** `slotFirst`: of the tablet. */

@@ -4,6 +4,7 @@
  */
 
 import type { ByteKey } from '../../../storage/ordered-store.ts';
+import { Gathering, type GatheringLimit } from '../../common/gathering.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { compareValues } from '../types/compare.ts';
 import { type Cell, splitFields } from '../types/composite.ts';
@@ -22,6 +23,13 @@ import {
   StoredRow,
 } from './row-value.ts';
 
+/** What an element takes beside its bytes: its key, its Buffer, and its places in arrays. */
+const ELEMENT_BYTES = 200;
+/** As it is read, put together, written into a page and sent. */
+const ELEMENT_COPIES = 4;
+/** The places of so many are kept for the next row, with what they refer to. */
+const KEPT_ELEMENTS_MAX = 256;
+
 /** The elements of a row's collections, in the order of keys. */
 export class ElementList {
   count = 0;
@@ -29,14 +37,23 @@ export class ElementList {
   /** Behind the column's number. */
   readonly keys: string[] = [];
   readonly values: Buffer[] = [];
+  readonly #gathering: Gathering | undefined;
+
+  /** Beyond a `limit`, `add` throws its refusal. */
+  constructor(limit?: GatheringLimit) {
+    this.#gathering = limit && new Gathering(limit);
+  }
 
   clear(): void {
+    if (this.count > KEPT_ELEMENTS_MAX) for (const list of [this.columns, this.keys, this.values]) list.length = 0;
     this.count = 0;
+    this.#gathering?.clear();
   }
 
   /** `key`: of the store; `at`: where the row's part of it ends. */
   add(key: ByteKey, at: number, value: Buffer): void {
     const { count } = this;
+    this.#gathering?.add(ELEMENT_BYTES + key.length + ELEMENT_COPIES * value.length);
     this.columns[count] = (key.charCodeAt(at + 1) << 8) | key.charCodeAt(at + 2);
     this.keys[count] = key.slice(at + 3);
     this.values[count] = value;
@@ -74,9 +91,9 @@ function swap<T>(list: T[], a: number, b: number): void {
 
 export class RowView {
   readonly row = new StoredRow();
-  readonly elements = new ElementList();
+  readonly elements: ElementList;
   readonly statics = new StoredRow();
-  readonly staticElements = new ElementList();
+  readonly staticElements: ElementList;
   /** Only what is static: the columns of rows are null. */
   isStaticOnly = false;
   #table: Table | undefined;
@@ -95,7 +112,10 @@ export class RowView {
   /** Of a row that only its elements keep there, all are loaded: it stays in a materialized view until the last one ends. */
   readonly needsAllEnds: boolean;
 
-  constructor({ needsAllEnds = false } = {}) {
+  /** `limit`: for what a client has asked for, and can be refused. */
+  constructor({ needsAllEnds = false, limit }: { needsAllEnds?: boolean; limit?: GatheringLimit } = {}) {
+    this.elements = new ElementList(limit);
+    this.staticElements = new ElementList(limit);
     this.needsAllEnds = needsAllEnds;
   }
 

@@ -67,7 +67,7 @@ export class Connection implements Requester, AnswerOwner {
   readonly #opened_ms: number;
   /** Requests since it was opened. */
   requestCount = 0;
-  readonly longPages = new LongPages(() => !this.#closed && this.#outputBytes() <= OUTPUT_BYTES_MAX);
+  readonly longPages = new LongPages(() => this.#closed || this.#outputBytes() <= OUTPUT_BYTES_MAX);
   readonly #host: ConnectionContext<Connection>;
   readonly #socket: Socket;
   readonly #link: Link;
@@ -600,6 +600,8 @@ export class Connection implements Requester, AnswerOwner {
     if (this.#closed) return;
     this.#closed = true;
     this.#closing = true;
+    // Those that wait end at their turn, and give their memory back.
+    this.longPages.admit();
     this.#host.lobby.leave(this);
     this.#host.memory.window.leave(this.#share);
     this.#host.closed(this);

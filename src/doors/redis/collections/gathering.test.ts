@@ -1,15 +1,16 @@
 /** Commands that hold a collection in memory, on a node that has room for a few hundred elements. */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { bulkPayload } from '../protocol/resp-reader.ts';
 import { encode, type RawClient } from '../raw-client.test-support.ts';
-import { Gathering } from './gathering.ts';
+import { ReplyWriter } from '../protocol/reply-writer.ts';
+import { commandLimit } from './gathering.ts';
 
 const MANY = 3_000;
 const FEW = 20;
 const REFUSAL = /^-ERR the command would hold more elements .* nothing was executed\. Work on fewer/;
 const TYPES = ['list', 'same', 'set', 'zset', 'hash', 'stream', 'geo'];
-const AMPLE_BYTES = Gathering.bytes_max;
+const AMPLE_BYTES = commandLimit.bytes_max;
 
 let doors: TestDoors;
 let client: RawClient;
@@ -32,10 +33,10 @@ beforeAll(async () => {
     await client.line(`XGROUP CREATE ${size}:stream g 0`);
   }
   await client.call('SET', 'w100000', 'x'.repeat(100_000));
-  Gathering.bytes_max = 64_000;
+  commandLimit.bytes_max = 64_000;
 });
 afterAll(() => {
-  Gathering.bytes_max = AMPLE_BYTES;
+  commandLimit.bytes_max = AMPLE_BYTES;
   return doors.stop();
 });
 
@@ -115,11 +116,36 @@ test('what the calls of a script write is counted together', async () => {
 });
 
 test.each(TYPES)('RESTORE refuses a %s that a larger node has dumped', async (type) => {
-  const { bytes_max } = Gathering;
-  Gathering.bytes_max = AMPLE_BYTES;
+  const { bytes_max } = commandLimit;
+  commandLimit.bytes_max = AMPLE_BYTES;
   client.write(encode(['DUMP', `many:${type}`]));
   const dump = bulkPayload(await client.next()) as Buffer;
-  Gathering.bytes_max = bytes_max;
+  commandLimit.bytes_max = bytes_max;
   client.write(encode(['RESTORE', 'restored', '0', dump]));
   expect(String(await client.next())).toMatch(REFUSAL);
+});
+
+test('what is gathered from several tablets counts as one answer', async () => {
+  const spread = await doors.single();
+  const keys = Array.from({ length: 200 }, (_, at) => `spread-${at}`.padEnd(400, '.'));
+  for (const key of keys) await spread.call('SET', key, 'x'.repeat(500));
+  expect(await spread.call('KEYS', 'spread-*')).toMatch(REFUSAL);
+  expect(await spread.call('KEYS', 'spread-1[0-9].*')).toHaveLength(10);
+  // Behind a write that is in flight, it is read in parts.
+  spread.write(Buffer.concat([encode(['DEL', keys[0] as string]), encode(['MGET', ...keys])]));
+  await spread.next();
+  expect(String(await spread.next())).toMatch(/^-ERR the reply is too long/);
+  expect(await spread.call('MGET', ...keys.slice(0, 50))).toHaveLength(50);
+});
+
+test('random picks that cannot fit into a reply are refused after the first few', async () => {
+  commandLimit.bytes_max = AMPLE_BYTES;
+  await client.call('SADD', 'picked:set', 'x'.repeat(1_000));
+  await client.call('HSET', 'picked:hash', 'x'.repeat(1_000), 'v');
+  await client.call('ZADD', 'picked:zset', 1, 'x'.repeat(1_000));
+  const text = vi.spyOn(ReplyWriter.prototype, 'text');
+  onTestFinished(() => text.mockRestore());
+  for (const line of ['SRANDMEMBER picked:set', 'HRANDFIELD picked:hash', 'ZRANDMEMBER picked:zset'])
+    expect(await client.line(`${line} -10000000`)).toMatch(/^-ERR the reply is too long/);
+  expect(text.mock.calls.length).toBeLessThan(5_000);
 });

@@ -12,7 +12,7 @@ import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
 import { Order, OrderEnd } from './element-keys.ts';
-import type { Gathering } from './gathering.ts';
+import type { ElementGathering } from './gathering.ts';
 import type { LargePart } from './large-part.ts';
 import { addBytes, countKept, estimateKept, recount, subtractRange } from './list-bytes.ts';
 import { cutIntoPages, elementsOf, type NextPositions, PACKED, type PageFormat, SINGLE } from './list-pages.ts';
@@ -218,7 +218,7 @@ export class ListBody {
   }
 
   /** Removes the elements that `visit` named. Pages are not joined: at worst each is left with one element. */
-  removeAll(references: readonly string[], written: Gathering): void {
+  removeAll(references: readonly string[], written: ElementGathering): void {
     const placesByPosition = new Map<string, number[]>();
     for (const reference of references) {
       const position = reference.slice(0, -1);

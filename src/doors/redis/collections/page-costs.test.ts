@@ -7,13 +7,13 @@ import { PendingBatch } from '../../../storage/overlay/pending-batch.ts';
 import { startDoors } from '../door.test-support.ts';
 import { hashBytes } from './element-keys.ts';
 import { ElementSpace } from './element-space.ts';
-import { Gathering } from './gathering.ts';
+import { commandLimit } from './gathering.ts';
 import { openHash, openSet, openSortedSet } from './open.ts';
 import { CollectionRig, PACKED_LIMITS } from './rig.test-support.ts';
 
 const [SLOT, KEY] = [5, 'key'];
 const { v0_6, v0_7 } = ClusterVersion;
-const AMPLE_BYTES = Gathering.bytes_max;
+const AMPLE_BYTES = commandLimit.bytes_max;
 const { scan, put } = ElementSpace.prototype;
 
 setFlagsFromString('--expose-gc');
@@ -22,7 +22,7 @@ const collectGarbage = runInNewContext('gc') as () => void;
 afterEach(() => {
   vi.restoreAllMocks();
   Object.assign(ElementSpace.prototype, { scan, put });
-  Gathering.bytes_max = AMPLE_BYTES;
+  commandLimit.bytes_max = AMPLE_BYTES;
 });
 
 const rigAt = (version: ClusterVersion): CollectionRig =>
@@ -177,7 +177,7 @@ test('SPOP with a count logs no more than a command may hold', async () => {
     const client = await doors.single();
     for (let part = 0; part < 10; part += 1)
       await client.call('SADD', 'set', ...numbered(10_000).map((member) => `${member}:${part}`));
-    Gathering.bytes_max = 130_000;
+    commandLimit.bytes_max = 130_000;
     let logged_bytes = 0;
     const { seal } = PendingBatch.prototype;
     vi.spyOn(PendingBatch.prototype, 'seal').mockImplementation(function (this: PendingBatch, receipts) {
@@ -185,8 +185,8 @@ test('SPOP with a count logs no more than a command may hold', async () => {
       return seal.call(this, receipts);
     });
     await client.line('SPOP set 300');
-    // Gathering.write: the bytes are held once more, in the log entry.
-    expect(2 * logged_bytes).toBeLessThan(Gathering.bytes_max);
+    // ElementGathering.write: the bytes are held once more, in the log entry.
+    expect(2 * logged_bytes).toBeLessThan(commandLimit.bytes_max);
   } finally {
     await doors.stop();
   }

@@ -2,7 +2,7 @@
 
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import { assertCanBeCopied } from '../collections/copy.ts';
-import { Gathering } from '../collections/gathering.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import {
   findHash,
   findList,
@@ -38,7 +38,7 @@ export function readValue(context: CommandContext, key: string, raw: Buffer): Rd
     assertCanBeCopied(raw);
     const { count, bytes } = readLargeHead(raw);
     // The bytes are in the elements, and then in the dump.
-    new Gathering().hold(count, 2 * bytes);
+    new ElementGathering().hold(count, 2 * bytes);
   }
   if (type === ValueType.hash) {
     const fields = new Map<string, { value: string; expire_ms: number }>();
@@ -123,7 +123,7 @@ function parseOptions(context: CommandContext): RestoreOptions {
 
 /** Throws if its elements do not fit into memory: a few bytes of a dump can stand for one. */
 export function gatherDump(bytes: Buffer): RdbValue {
-  return readDump(bytes, new Gathering());
+  return readDump(bytes, new ElementGathering());
 }
 
 /** How many entries and bytes the value takes in the store. A list has a page for many elements. */

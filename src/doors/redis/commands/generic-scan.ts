@@ -2,6 +2,7 @@
 
 import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
+import { ReplyGathering, TEXT_BYTES } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { rangesInScope, runOnRanges, runOnSlot, runStep } from '../execution/fan-out.ts';
 import { firstKey } from '../execution/first-key.ts';
@@ -25,7 +26,7 @@ import { writeTree } from '../protocol/reply-tree.ts';
 import { Constant, ReplyForm, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { slotOfString } from '../protocol/slot.ts';
-import type { ClientConnection } from '../server/connection-view.ts';
+import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import type { KeyCounts } from '../server/info.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 import { flushSlots, keyNear, listKeys, scanOwnDatabase } from './internal.ts';
@@ -184,13 +185,33 @@ export const keys = {
     const ranges = rangesInScope(connection)
       .filter((range) => slot === undefined || (range.first <= slot && slot <= range.last))
       .map((range) => (slot === undefined ? range : { first: slot, last: slot }));
-    const call = { name: '@KEYS', form: KEY_LIST, args: [pattern, String(KEYS_MAX)] };
-    runOnRanges(connection.door, ranges, call, (lists, error) => {
-      if (error !== undefined) reply.finishError(error);
-      else reply.finishMerged(merging, connection.resp3, () => writeTree(merging, lists.flat()));
-    });
+    keysIn(connection.door, ranges, pattern).then(
+      (found) => reply.finishMerged(merging, connection.resp3, () => writeTree(merging, found)),
+      (failure: unknown) => reply.finishError(changeErrorText(failure)),
+    );
   },
 } as const satisfies CommandSpec;
+
+/** One range after the other, since each may have as many keys as a command can hold. Rejects with `ReplyError`. */
+async function keysIn(door: DoorServices, ranges: readonly SlotRange[], pattern: string): Promise<string[]> {
+  const call = { name: '@KEYS', form: KEY_LIST, args: [pattern, String(KEYS_MAX)] };
+  const gathering = new ReplyGathering();
+  const found: string[] = [];
+  try {
+    for (const range of ranges) {
+      const lists = await new Promise<readonly (readonly string[])[]>((resolve, reject) =>
+        runOnRanges(door, [range], call, (all, error) => (error === undefined ? resolve(all) : reject(replyError(error)))),
+      );
+      for (const key of lists.flat()) {
+        gathering.add(TEXT_BYTES + key.length);
+        found.push(key);
+      }
+    }
+    return found;
+  } finally {
+    gathering.close();
+  }
+}
 
 /** The slot of every key that can match; undefined when they may be in several. */
 function fixedSlot(pattern: string): number | undefined {
@@ -248,7 +269,7 @@ export const randomkey = {
   group: 'generic',
   since: '1.0.0',
   summary: 'Returns some key.',
-  complexity: 'O(S), S slots with keys',
+  complexity: 'O(T + K), T tablets, K keys of one slot',
   arity: 1,
   flags: ['readonly'],
   categories: ['keyspace'],

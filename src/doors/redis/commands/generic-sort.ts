@@ -1,6 +1,6 @@
 /** SORT and SORT_RO. */
 
-import { assertCanHold, Gathering, TEXT_BYTES } from '../collections/gathering.ts';
+import { assertCanHold, ElementGathering, TEXT_BYTES } from '../collections/gathering.ts';
 import type { RedisList } from '../collections/list.ts';
 import { findHash, findList, findSet, findSortedSet, newList } from '../collections/open.ts';
 import { RedisSet } from '../collections/set.ts';
@@ -142,7 +142,7 @@ function choose(context: CommandContext, source: Source, options: SortOptions): 
     assertCanHold(source, to - from);
     return from < to ? source.slice(from, to, options.descending) : [];
   }
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   gathering.hold(source.count, source.bytes);
   const elements = source.slice(0, source.count, false);
   return sorted(context, elements, given ? { ...options, by: undefined, alpha: true } : options, gathering).slice(
@@ -156,7 +156,7 @@ function sorted(
   context: CommandContext,
   elements: readonly string[],
   options: SortOptions,
-  gathering: Gathering,
+  gathering: ElementGathering,
 ): string[] {
   const { by, alpha, descending } = options;
   const weights = elements.map((element) => {
@@ -192,7 +192,7 @@ function runSort(context: CommandContext, storing: boolean): void {
   const { target, gets } = options;
   const source = findSource(context, context.key(1));
   const chosen = source === undefined ? [] : choose(context, source, options);
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   const get = (pattern: string, element: string): string | undefined => {
     const text = lookUp(context, pattern, element);
     gathering.hold(0, TEXT_BYTES + (text?.length ?? 0));

@@ -1,6 +1,6 @@
 /** Searching sorted sets by position: GEOSEARCH, GEOSEARCHSTORE, and the older GEORADIUS commands. */
 import { assertCanWrite } from '../collections/copy.ts';
-import { Gathering } from '../collections/gathering.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import { findSortedSet, newSortedSet } from '../collections/open.ts';
 import type { RedisSortedSet } from '../collections/sorted-set.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -30,7 +30,7 @@ interface Found {
 function findMembers(sortedSet: RedisSortedSet, search: GeoSearch): Found[] {
   const { shape, any, count } = search;
   let found: Found[] = [];
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   const wanted = any ? count : Number.POSITIVE_INFINITY;
   for (const { start, end } of coveringRanges(shape)) {
     const first = sortedSet.rankOfScore(start, false);

@@ -7,7 +7,7 @@ import type { Slice } from '../collections/packed-elements.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
-import { distinctRanks, randomCount } from './random-picks.ts';
+import { distinctRanks, randomCount, writePicks } from './random-picks.ts';
 
 interface Picked {
   readonly field: string;
@@ -77,11 +77,11 @@ export const hrandfield = {
     const all = count < 0 && !hash.picksDirectly(-count, hash.count) ? allFields(hash) : undefined;
     const length = picks?.length ?? -count;
     reply.array(withValues && !reply.resp3 ? length * 2 : length);
-    for (let index = 0; index < length; index += 1) {
-      const below = (bound: number): number => context.draw(bound);
+    const below = (bound: number): number => context.draw(bound);
+    writePicks(context, length, (index) => {
       const repeated = all?.[below(all.length)];
       const picked = picks?.[index] ?? repeated ?? (hash.pick(below) as Picked);
       write(reply, picked, withValues);
-    }
+    });
   },
 } as const satisfies CommandSpec;

@@ -1,5 +1,5 @@
 /** Lists: elements by their place, and by what they are. */
-import { Gathering } from '../collections/gathering.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import type { RedisList } from '../collections/list.ts';
 import { findList } from '../collections/open.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -156,7 +156,7 @@ export const lrem = {
     const sought = context.request.bytes(3);
     const limit = count === 0 ? Number.POSITIVE_INFINITY : Math.abs(count);
     const gone: (string | number)[] = [];
-    const gathering = new Gathering();
+    const gathering = new ElementGathering();
     list?.visit(count < 0 ? list.count - 1 : 0, count < 0, (buffer, start, end, reference) => {
       if (!isElement(sought, buffer, start, end)) return true;
       gathering.hold(1);
@@ -250,7 +250,7 @@ export const lpos = {
     const wanted = count === undefined ? 1 : count === 0 ? Number.POSITIVE_INFINITY : count;
     const size = list?.count ?? 0;
     const places: number[] = [];
-    const gathering = new Gathering();
+    const gathering = new ElementGathering();
     let skipped = 1;
     let looked = 0;
     list?.visit(reverse ? size - 1 : 0, reverse, (buffer, start, end) => {

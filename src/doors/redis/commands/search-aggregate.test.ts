@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
+import { answerShare } from '../../common/gathering.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
-import { heldByAggregations } from '../search/aggregate/budget.ts';
 import { Loading } from '../search/aggregate/loading.ts';
 import { CURSORS_MAX } from '../search/cluster/aggregate-cursors.ts';
 import { blobOf } from '../search/model.test-support.ts';
@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   await doors.stop();
-  expect(heldByAggregations()).toBe(0);
+  expect(answerShare.used_bytes).toBe(0);
 });
 
 /** The count and the rows, with bars between them. */
@@ -153,7 +153,7 @@ test('a cursor outlives its connection, and any node reads it in the protocol of
     '*2 %5 +attributes *0 +format +STRING +results *1 %2 +extra_attributes %1 $5 __key $3 p:4 +values *0 +total_results :1 +warning *0 :0 ',
   );
   expect(await other.line(`FT.CURSOR READ i ${id}`)).toBe(`-ERR Cursor not found, id: ${id}`);
-  expect(heldByAggregations()).toBe(0);
+  expect(answerShare.used_bytes).toBe(0);
 });
 
 test('a cursor gives each key once while its reader changes the documents, however long it rests', async () => {
@@ -201,7 +201,7 @@ test('a cursor ends by DEL, by MAXIDLE, with a lost page and with its index', as
   expect(await other.line(`FT.CURSOR READ i ${lost}`)).toContain('its node does not answer');
   const id = await openCursor();
   expect(await client.last(`FT.DROPINDEX i|${SHOP}|FT.CURSOR READ i ${id}`)).toContain('The index was dropped');
-  await expect.poll(heldByAggregations, WAIT).toBe(0);
+  await expect.poll(() => answerShare.used_bytes, WAIT).toBe(0);
 });
 
 test('a node has a limited number of cursors', async () => {

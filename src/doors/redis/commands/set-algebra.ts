@@ -1,7 +1,7 @@
 /** Sets: union, intersection and difference. */
 
 import { assertCanWrite } from '../collections/copy.ts';
-import { Gathering } from '../collections/gathering.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import { findSet, newSet } from '../collections/open.ts';
 import type { RedisSet } from '../collections/set.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -12,7 +12,7 @@ type Operation = (sets: readonly (RedisSet | undefined)[]) => Set<string>;
 
 /** A result may be far smaller than its sets, so it is measured as it grows. */
 class Members extends Set<string> {
-  readonly #gathering = new Gathering();
+  readonly #gathering = new ElementGathering();
 
   override add(member: string): this {
     const { size } = this;

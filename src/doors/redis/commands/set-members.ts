@@ -6,7 +6,7 @@ import type { CommandContext } from '../execution/context.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
-import { distinctRanks, randomCount } from './random-picks.ts';
+import { distinctRanks, randomCount, writePicks } from './random-picks.ts';
 
 const shared = { group: 'set', categories: ['set'] } as const;
 
@@ -242,7 +242,7 @@ export const srandmember = {
     const below = drawOf(context);
     if (count < 0) {
       reply.array(-count);
-      for (let left = -count; left > 0; left -= 1) reply.text(members?.[below(members.length)] ?? set.pick(below));
+      writePicks(context, -count, () => reply.text(members?.[below(members.length)] ?? set.pick(below)));
       return;
     }
     const picked =

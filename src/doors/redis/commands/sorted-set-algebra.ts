@@ -1,5 +1,5 @@
 /** Sorted sets: union, intersection and difference, of sorted sets and of sets, whose members all have the score 1. */
-import { Gathering } from '../collections/gathering.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import { findSet, findSortedSet } from '../collections/open.ts';
 import { compare, type ScoredMember } from '../collections/sorted-set.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -132,7 +132,7 @@ function bySize(sources: readonly Source[]): Source[] {
 
 function unite(sources: readonly Source[], aggregate: Aggregate): ScoredMember[] {
   const scores = new Map<string, number>();
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   for (const source of bySize(sources)) {
     source.visit((member, raw) => {
       const score = noNan(source.weight * raw);
@@ -156,7 +156,7 @@ function countCommon({ sources, limit }: Arguments): number {
 function intersect(sources: readonly Source[], aggregate: Aggregate): ScoredMember[] {
   const [smallest, ...others] = bySize(sources);
   const found: ScoredMember[] = [];
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   smallest?.visit((member, raw) => {
     let score = noNan(smallest.weight * raw);
     for (const other of others) {
@@ -172,7 +172,7 @@ function intersect(sources: readonly Source[], aggregate: Aggregate): ScoredMemb
 
 function subtract([first, ...others]: readonly Source[]): ScoredMember[] {
   const found: ScoredMember[] = [];
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   first?.visit((member, score) => {
     if (others.some((other) => other.score(member) !== undefined)) return true;
     gathering.hold(1, member.length);

@@ -7,7 +7,7 @@ import { ErrorText, replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import { type CommandSpec, countedKeys, oneKey } from '../table/command-spec.ts';
 import { parseMultiPop } from './multi-pop.ts';
-import { distinctRanks, randomCount } from './random-picks.ts';
+import { distinctRanks, randomCount, writePicks } from './random-picks.ts';
 import { beginMembers, writeMember } from './sorted-set-reply.ts';
 
 /** Removes up to `count` members from an end and returns them, the outermost first. */
@@ -144,9 +144,9 @@ export const zrandmember = {
     const ranks = count > 0 ? distinctRanks(context, set.count, Math.min(count, set.count)) : undefined;
     const length = ranks?.length ?? -count;
     beginMembers(reply, length, withScores);
-    for (let index = 0; index < length; index += 1) {
+    writePicks(context, length, (index) => {
       const { member, score } = set.at(ranks?.[index] ?? context.draw(set.count));
       writeMember(reply, member, score, withScores);
-    }
+    });
   },
 } as const satisfies CommandSpec;

@@ -1,6 +1,6 @@
 /** Streams: entries that were delivered and are not acknowledged yet. */
 
-import { Gathering } from '../collections/gathering.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { oneLine, replyError } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
@@ -83,7 +83,7 @@ function selectPending(context: CommandContext): PendingEntry[] {
   if (at + 3 === request.count) return group.idleIn({ ...range, count }, context.now_ms, idle_ms_min).due;
   const owner = group.consumer(context.element(at + 3));
   const found: PendingEntry[] = [];
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   if (owner === undefined) return found;
   for (const entry of group.walkPending(range, owner)) {
     if (found.length >= count) break;

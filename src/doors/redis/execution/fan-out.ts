@@ -14,6 +14,7 @@ import type { ClientConnection, DoorServices } from '../server/connection-view.t
 import type { Command } from '../table/command-table.ts';
 import { RESULT_KEPT } from './context.ts';
 import { CommandOperation, type PartOwner, WhenElsewhere } from './operation.ts';
+import { PartReplies } from './part-replies.ts';
 import { errorOfParts, SplitCommand } from './split-command.ts';
 import { SplitRead } from './split-read.ts';
 
@@ -34,10 +35,11 @@ export function startSplit(
     else read.start();
     return;
   }
+  const partReplies = new PartReplies();
   const operations = gather(split.parts(), {
     requester: connection,
     regroup: ({ indexes }) => split.parts(indexes),
-    operationOf: (part, owner) => split.operationOf(part, owner, stale),
+    operationOf: (part, owner) => Object.assign(split.operationOf(part, owner, stale), { partReplies }),
     done: (replies, parts) => split.finish(replies, parts),
   });
   for (const operation of operations) {

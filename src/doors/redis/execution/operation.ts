@@ -36,6 +36,7 @@ import type { Command } from '../table/command-table.ts';
 import { carriedCommands } from './carried-commands.ts';
 import { type Executor, otherSlotsOf } from './executor.ts';
 import { isRestartable, namedKeys } from './named-keys.ts';
+import type { PartReplies } from './part-replies.ts';
 import { onlyRemoves } from './removals.ts';
 
 export const WhenElsewhere = {
@@ -118,6 +119,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   endsClaim = false;
   mark = UNMARKED;
   whole: Whole | undefined;
+  /** What the replies of all parts of a split read take. */
+  partReplies: PartReplies | undefined;
   /** Of a part of a split read under a mark: a key that has expired after this time counts as written. */
   moment_ms: number | undefined;
   /** Of a forwarded one: its run, and where it stands in its lane. */
@@ -361,6 +364,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     const messages = this.#executor.run(this, transaction);
     if (this.mark !== UNMARKED && this.#executor.metExpiry_ms > (this.moment_ms ?? Number.POSITIVE_INFINITY))
       throw OUT_OF_ORDER;
+    this.partReplies?.count(this);
     this.run?.evaluated(this, transaction, messages !== undefined);
     this.#releaseClaim();
     if (messages === undefined) return;
@@ -529,6 +533,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   override finish(): void {
+    this.partReplies?.count(this);
     if (this.lane === undefined) this.deliver();
     else this.lane.ended(this);
   }

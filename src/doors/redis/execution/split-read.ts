@@ -8,6 +8,7 @@ import { Ending, RETRY_DELAY_MS } from '../../common/leader-operation.ts';
 import { type Step, StepState, type Whole } from '../order/step.ts';
 import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
 import type { CommandOperation } from './operation.ts';
+import { PartReplies } from './part-replies.ts';
 import { type Guard, ReadAttempt } from './read-attempt.ts';
 import type { KeyPart, SplitCommand } from './split-command.ts';
 
@@ -103,6 +104,8 @@ export class SplitRead implements Whole, ReplyOwner {
   #divide(): void {
     this.#parts = this.#command.parts();
     this.#operations = this.#parts.map((part) => this.#command.operationOf(part, this));
+    const replies = new PartReplies();
+    for (const operation of this.#operations) operation.partReplies = replies;
   }
 
   #attempt(done: () => void): void {

@@ -18,7 +18,7 @@ import { copyBytes } from '../../../base/copy-bytes.ts';
 import { claimRoom, ROOM_DATA_BYTES_MIN } from '../../../base/room-before.ts';
 import type { Visitor } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { Gathering } from '../collections/gathering.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import { allFieldsExpired } from '../collections/hash-fields.ts';
 import { IndexCache } from '../collections/index-cache.ts';
 import { collectionIdOf, nextExpiryOf } from '../collections/payload.ts';
@@ -113,7 +113,7 @@ export class Keyspace {
   /** When the last of the keys expired that were looked up since `bind` and are still stored; 0 for none. */
   metExpiry_ms = 0;
   /** What commands have written wholesale since `bind`. It stays in memory until the operation commits, also behind a script's next call. */
-  readonly written = new Gathering();
+  readonly written = new ElementGathering();
 
   bind(transaction: Transaction): void {
     this.#transaction = transaction;

@@ -58,7 +58,7 @@ const DOLLAR = 0x24;
 const COUNT_BYTES_MAX = DECIMAL_DIGITS_MAX + 3;
 const SIZE_START = threshold('redis.replyBufferBytes', 16_384, 4);
 /** Buffers can be twice as long, but a reply is copied when it is finished. */
-const REPLY_BYTES_MAX = Math.min(2 ** 31, share_bytes('request'));
+export const REPLY_BYTES_MAX = Math.min(2 ** 31, share_bytes('request'));
 /** Above this the buffer is given back after a large reply. */
 const SIZE_KEPT_MAX = threshold('redis.keptReplyBufferBytes', 1_048_576, 4);
 
@@ -87,6 +87,11 @@ export class ReplyWriter implements ReplyHolder {
   /** True when nothing was written since `begin`. */
   get isEmpty(): boolean {
     return this.replyForm === ReplyForm.none && this.#length === 0;
+  }
+
+  /** Of what is written so far of a reply with several elements. */
+  get length(): number {
+    return this.#length;
   }
 
   /** Moves the reply to its holder. Exactly one reply must have been written. Up to `lentBytes_max` it is good only until the next `begin`. */

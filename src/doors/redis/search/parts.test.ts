@@ -1,5 +1,5 @@
 /** What bounds the work and the memory of indexes and searches. */
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { JsonPath } from '../json/json-path.ts';
@@ -10,6 +10,7 @@ import { Document } from './document.ts';
 import { INDEXED_BYTES_MAX } from './extraction.ts';
 import { IndexPart } from './index-part.ts';
 import { plansOf } from './plan.ts';
+import { answerShare } from '../../common/gathering.ts';
 import { Ranking } from './ranking.ts';
 import { Schema } from './schema.ts';
 import { SearchRequest } from './search-request.ts';
@@ -78,13 +79,18 @@ test('the values of a result are refused before they have been gathered', async 
 });
 
 test('the searches of a node share a limit of memory', async () => {
+  const { limit_bytes } = answerShare;
+  answerShare.limit_bytes = 512 * MEGABYTE;
+  onTestFinished(() => {
+    answerShare.limit_bytes = limit_bytes;
+  });
   await client.line('FT.CREATE i SCHEMA n NUMERIC');
   for (let at = 0; at < 10; at += 1) await client.call('HSET', `k${at}`, 't', 'x'.repeat(MEGABYTE));
   const search = (each: RawClient) =>
     each.call('FT.SEARCH', 'i', '*', 'LIMIT', 99, 1, 'RETURN', 30, ...aliases(10, 't'));
   const clients = await Promise.all(listOf(8, () => doors.single()));
   const replies = new Set((await Promise.all(clients.map(search))).map(String));
-  expect([...replies].sort()).toEqual([expect.stringMatching(/^-ERR the searches of this node/), '10']);
+  expect([...replies].sort()).toEqual([expect.stringMatching(/^-ERR the answers that this node is making/), '10']);
   expect(await search(client)).toEqual([10]);
 }, 60_000);
 

@@ -1,5 +1,5 @@
 /** A whole stream as plain values and back, for DUMP and RESTORE. */
-import { Gathering, TEXT_BYTES } from '../collections/gathering.ts';
+import { ElementGathering, TEXT_BYTES } from '../collections/gathering.ts';
 import { DumpWriter } from '../rdb/dump-writer.ts';
 import { RdbReader } from '../rdb/rdb-reader.ts';
 import type { RdbStream } from '../rdb/stream.ts';
@@ -9,7 +9,7 @@ import { fieldsOf, type RedisStream } from './stream.ts';
 
 export function dumpStream(stream: RedisStream): RdbStream {
   const { lastId, maxDeletedId, entriesAdded } = stream;
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   const entries = stream.range(ALL_IDS).map(({ id, value }) => {
     const fields = fieldsOf(value);
     gathering.hold(2, value.length + TEXT_BYTES * fields.length);
@@ -31,7 +31,7 @@ export function settingsOf({ space }: RedisStream): ProducerSettings | undefined
 /** All that idempotent XADD remembers, as it is stored. A dump has no place for it, since only hashes of the names are kept. */
 export function dumpProducers({ space }: RedisStream): Buffer {
   const writer = new DumpWriter();
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   space.scan(...PRODUCER_KEYS, false, (key, value) => {
     gathering.write(1, key.length + value.length);
     writer.text(key);

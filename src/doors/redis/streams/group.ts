@@ -17,7 +17,7 @@ import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { memberPart } from '../collections/element-keys.ts';
 import type { ElementSpace } from '../collections/element-space.ts';
-import { Gathering } from '../collections/gathering.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import { afterPrefix, u64 } from '../keys/key-layout.ts';
 import { ID_MAX, idKey, idOfKey, readId, type StreamId, writeId } from './id.ts';
 import { type IdRange, readRange } from './id-range.ts';
@@ -219,7 +219,7 @@ export class ConsumerGroup {
   idleIn({ start, end, count }: IdRange, now_ms: number, idle_ms_min: number): IdleEntries {
     const found: IdleEntries = { due: [], next_ms: Number.POSITIVE_INFINITY };
     if (this.pendingCount === 0 || start > end || count <= 0) return found;
-    const gathering = new Gathering();
+    const gathering = new ElementGathering();
     const prefix = `${this.#prefix}p`;
     this.#space.scan(prefix + idKey(start), `${prefix + idKey(end)}\0`, false, (key, record) => {
       const left_ms = idle_ms_min - idleSince(record.readIntBE(0, 6), record.length > PENDING_BYTES, now_ms);

@@ -1,7 +1,7 @@
 /** Reads elements whose keys are a prefix and an id. */
 
 import type { ElementSpace } from '../collections/element-space.ts';
-import { Gathering } from '../collections/gathering.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import { idKey, idOfKey, type StreamId } from './id.ts';
 
 export interface IdRange {
@@ -24,7 +24,7 @@ export function readRange(
 ): Entry[] {
   const found: Entry[] = [];
   if (start > end || count <= 0) return found;
-  const gathering = new Gathering();
+  const gathering = new ElementGathering();
   const visit = (key: string, value: Buffer): boolean => {
     // An entry and its buffer.
     gathering.hold(2, value.length);

@@ -1,33 +1,35 @@
 /** The memory and the work of one aggregation. Work is counted in bytes that are read or made. */
 import { assert } from '../../../../base/assert.ts';
-import { portionsIn, share_bytes } from '../../../../base/memory-shares.ts';
+import { share_bytes } from '../../../../base/memory-shares.ts';
 import { threshold } from '../../../../base/thresholds.ts';
+import type { GatheringLimit } from '../../../common/gathering.ts';
+import { ReplyGathering } from '../../collections/gathering.ts';
 import { replyError } from '../../protocol/errors.ts';
 
 /** One aggregation may hold its portion of the node's memory, up to this maximum. */
 export const AGGREGATION_BYTES_MAX = 256 * 1_048_576;
 export const USABLE_BYTES = Math.min(AGGREGATION_BYTES_MAX, share_bytes('aggregation'));
-const ALL_BYTES_MAX = USABLE_BYTES * portionsIn('aggregations', 'aggregation');
 /** A step cannot pause within a row, so this bounds both the wait of other clients and the memory of interim values. */
 export const ROW_WORK_MAX = 32 * 1_048_576;
 /** What it costs to pass a row on, whatever the step does with it. */
 export const ROW_WORK = 256;
 const TURN_WORK = threshold('redis.aggregationTurnWork', 512 * 1_024);
 
-let processBytes = 0;
-
-/** What all aggregations of this process hold, including those behind idle cursors. */
-export const heldByAggregations = (): number => processBytes;
+const LIMIT: GatheringLimit = {
+  bytes_max: USABLE_BYTES,
+  refusal: () => replyError(`ERR the aggregation needs more than ${USABLE_BYTES} bytes: narrow it, or use WITHCURSOR`),
+};
 
 export class Budget {
-  #bytes = 0;
+  /** An idle cursor keeps it open. */
+  readonly #gathering = new ReplyGathering(LIMIT);
   #work = 0;
   #rowStart = 0;
   #turnStart = 0;
   #isClosed = false;
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#gathering.bytes;
   }
 
   get work(): number {
@@ -41,23 +43,16 @@ export class Budget {
   /** Throws `ReplyError`, after which the owner closes the budget. */
   hold(bytes: number): void {
     assert(!this.#isClosed, 'an aggregation that has ended takes no memory');
-    this.#bytes += bytes;
-    processBytes += bytes;
-    if (this.#bytes > USABLE_BYTES)
-      throw replyError(`ERR the aggregation needs more than ${USABLE_BYTES} bytes: narrow it, or use WITHCURSOR`);
-    if (processBytes > ALL_BYTES_MAX)
-      throw replyError(`ERR the aggregations of this node hold more than ${ALL_BYTES_MAX} bytes: try again`);
+    this.#gathering.add(bytes);
   }
 
   release(bytes: number): void {
-    assert(bytes <= this.#bytes, 'an aggregation releases only what it holds');
-    this.#bytes -= bytes;
-    processBytes -= bytes;
+    this.#gathering.release(bytes);
   }
 
   /** It may be repeated. */
   close(): void {
-    this.release(this.#bytes);
+    this.#gathering.close();
     this.#isClosed = true;
   }
 

@@ -1,11 +1,12 @@
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
+import { answerShare } from '../../../common/gathering.ts';
 import { ReplyError } from '../../protocol/errors.ts';
 import type { Hit } from '../ranking.ts';
 import { Schema } from '../schema.ts';
 import type { SearchRequest } from '../search-request.ts';
 import { AggregateRequest, PIPELINE_BYTES_MAX, STEPS_MAX } from './aggregate-request.ts';
-import { Budget, heldByAggregations, USABLE_BYTES } from './budget.ts';
+import { Budget, USABLE_BYTES } from './budget.ts';
 import { aggregateAtOnce, Pipeline } from './pipeline.ts';
 import { planAggregation } from './plan.ts';
 
@@ -25,7 +26,7 @@ function* matches(count: number, t?: string): Generator<Hit[]> {
 const run = (line: string, hits: Iterator<Hit[]>) =>
   String(aggregateAtOnce(planOf(line), () => hits, new Prng(1), false));
 
-afterEach(() => expect(heldByAggregations()).toBe(0));
+afterEach(() => expect(answerShare.used_bytes).toBe(0));
 
 test('SORTBY gives what a full sort gives', () => {
   const prng = new Prng(76);
@@ -83,7 +84,7 @@ test.for(['GROUPBY 1 @n REDUCE TOLIST 1 @t SORTBY 1 @n', 'SORTBY 1 @n LIMIT 4990
     const batches = matches(5_000);
     for (const signal of pipeline.page({ resp3: false, rows_max: 1 }))
       if (signal !== 'pause') pipeline.feed(batches.next());
-    const held = heldByAggregations();
+    const held = answerShare.used_bytes;
     budget.close();
     expect(held).toBeLessThan(50_000);
   },
@@ -108,6 +109,11 @@ test.for(['FILTER 0', 'GROUPBY 1 @n', 'SORTBY 1 @n MAX 9999'])('%s pauses within
 });
 
 test('what piles up counts against the memory of the node, and what streams does not', () => {
+  const { limit_bytes } = answerShare;
+  answerShare.limit_bytes = 2 * USABLE_BYTES;
+  onTestFinished(() => {
+    answerShare.limit_bytes = limit_bytes;
+  });
   const others = [new Budget(), new Budget()];
   for (const other of others) other.hold(USABLE_BYTES - 100_000);
   const text = 'x'.repeat(100);
@@ -118,7 +124,7 @@ test('what piles up counts against the memory of the node, and what streams does
     'SORTBY 1 n LIMIT 9999 1',
     ...reducers.map((r) => `GROUPBY 0 REDUCE ${r}`),
   ])
-    expect(() => run(line, matches(8_000, text)), line).toThrow('the aggregations of this node');
+    expect(() => run(line, matches(8_000, text)), line).toThrow('the answers that this node is making');
   for (const line of ['APPLY @t AS u SORTBY 2 n DESC', 'GROUPBY 1 t REDUCE FIRST_VALUE 4 t BY n DESC'])
     expect(run(line, matches(8_000, text))).toContain(text);
   expect(() => others[0]?.hold(100_001)).toThrow('the aggregation needs more');

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ClusterVersion } from '../../../../cluster/cluster-version.ts';
+import { answerShare } from '../../../common/gathering.ts';
 import { startDoors, type TestDoors } from '../../door.test-support.ts';
 import type { RawClient } from '../../raw-client.test-support.ts';
 import { PIECE } from '../piece-codec.ts';
-import { heldByAggregations } from './budget.ts';
 
 const DOCUMENTS = 300;
 const REDUCERS = ['SUM', 'MIN', 'MAX', 'AVG', 'STDDEV'].map((name) => `REDUCE ${name} 1 @n`).join(' ');
@@ -28,7 +28,7 @@ beforeEach(async () => {
 afterEach(async () => {
   vi.restoreAllMocks();
   await doors.stop();
-  expect(heldByAggregations()).toBe(0);
+  expect(answerShare.used_bytes).toBe(0);
 });
 
 /** The reply, and the rows that the other node has sent for it. */

@@ -5,6 +5,7 @@
 import { threshold } from '../../../../base/thresholds.ts';
 import { ClusterVersion } from '../../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../../cluster/view.ts';
+import { ReplyGathering } from '../../collections/gathering.ts';
 import { resultOfStep } from '../../execution/fan-out.ts';
 import { type SlotRange, slotOfDatabase } from '../../keys/databases.ts';
 import { ErrorText, ReplyError, replyError } from '../../protocol/errors.ts';
@@ -12,7 +13,7 @@ import type { StepForm } from '../../protocol/step-form.ts';
 import type { ClientConnection, DoorServices } from '../../server/connection-view.ts';
 import type { Order, Progress } from '../piece.ts';
 import { encodeOrder, encodeTallyOrder, PIECE, TALLY } from '../piece-codec.ts';
-import { type Hit, Ranking, RESULT_BYTES_MAX } from '../ranking.ts';
+import { type Hit, Ranking } from '../ranking.ts';
 import type { Results } from '../replies.ts';
 import type { Corpus } from '../scoring.ts';
 import type { SearchRequest } from '../search-request.ts';
@@ -27,10 +28,6 @@ const FETCHED_KEYS = threshold('redis.fetchedResults', 1_000);
 const STREAMED_SECTIONS = threshold('redis.streamedSections', 4);
 /** A piece with so many groups, and fewer than two matches for each, ends the grouping by leaders. It would only double the work. */
 const VAIN_GROUPS = threshold('redis.vainGroups', 256);
-/** Of the results that the searches of this process hold together. */
-export const HELD_BYTES_MAX = 2 * RESULT_BYTES_MAX;
-
-let heldBytes = 0;
 
 export function rangeOfDatabase(database: number): SlotRange {
   const slot = slotOfDatabase(database);
@@ -134,24 +131,15 @@ class SearchRun {
   /** `rounds`: the requests among whose results it ranks. */
   async rank(whole: SearchRequest, rounds: Iterable<SearchRequest> = [whole]): Promise<Results> {
     const ranking = new Ranking(whole);
-    let [matches, held] = [0, 0];
-    const hold = (bytes: number): void => {
-      heldBytes += bytes - held;
-      held = bytes;
-    };
+    const gathering = new ReplyGathering();
+    let matches = 0;
     const follow = async (walks: readonly Walk[], request: SearchRequest): Promise<void> => {
       let open = walks;
       while (open.length === 1) {
         const step = await this.step(open[0] as Walk, request, ranking);
         if (this.#hasFailed) return;
         for (const hit of step.hits) if (ranking.admits(hit)) ranking.add(hit);
-        hold(ranking.bytes);
-        if (heldBytes > HELD_BYTES_MAX) {
-          hold(0);
-          throw replyError(
-            `ERR the searches of this node hold more than ${HELD_BYTES_MAX} bytes: try again, or lower LIMIT`,
-          );
-        }
+        this.#hold(gathering, ranking.bytes);
         matches += step.matches;
         open = step.next;
       }
@@ -161,7 +149,19 @@ class SearchRun {
       for (const round of rounds) await follow(this.start(), round);
       return { matches, hits: ranking.page() };
     } finally {
-      hold(0);
+      gathering.close();
+    }
+  }
+
+  /** One that is refused gives its room to the others at once. */
+  #hold(gathering: ReplyGathering, bytes: number): void {
+    try {
+      if (bytes > gathering.bytes) gathering.add(bytes - gathering.bytes);
+      else gathering.release(gathering.bytes - bytes);
+    } catch (error) {
+      this.#hasFailed = true;
+      gathering.clear();
+      throw error;
     }
   }
 
