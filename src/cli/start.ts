@@ -95,7 +95,7 @@ function assignedContext(context: CommandContext, { options, given, place }: Ass
 async function runNode({ context, dataFolder, logger, told }: StartRun, place?: ProcessPlace): Promise<void> {
   const { options } = context;
   const { number = 1, wanted = 1 } = place ?? {};
-  const machine = place && { place, dataFolder, link: new SupervisorLink() };
+  const machine = place && { place, dataFolder, link: new SupervisorLink(place) };
   settleMemoryBudget(options['memory-bytes'], Math.max(wanted, number));
   // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
   const { preferSockets } = await import('../base/link/links.ts');

@@ -135,12 +135,14 @@ export class NodeAdmin implements AdminSource {
   }
 
   async probeSiblings(): Promise<readonly ProcessProbe[]> {
-    return (await this.#siblings?.askSiblings('probe')) ?? [];
+    if (this.#siblings === undefined) return [];
+    const reasons = ['the supervisor of the processes does not answer'];
+    return (await this.#siblings.askSiblings('probe')) ?? [{ notReady: reasons, unhealthy: reasons }];
   }
 
   async metricsText(): Promise<string> {
     const [own, others] = await Promise.all([this.#parts.metrics.text(), this.#siblings?.askSiblings('metrics')]);
-    return others === undefined ? own : mergeMetrics([own, ...others]);
+    return others ? mergeMetrics([own, ...others]) : own;
   }
 
   /** Only the first process speaks for its machine. */

@@ -144,9 +144,10 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks, machine?
   const diskUsage = new DiskUsage(options.dataFolder);
   const unsent = new UnsentHeartbeats(logger, () => liveness.peers);
   liveness.onSendError = (address, code) => unsent.note(address, code);
-  serveVitals(cluster, diskUsage, certificates, unsent, () =>
-    setupOf(options, certificates, metrics.sinceScrape_ms, blockingReads, cluster.access.openness),
-  );
+  serveVitals(cluster, diskUsage, certificates, unsent, () => ({
+    setup: setupOf(options, certificates, metrics.sinceScrape_ms, blockingReads, cluster.access.openness),
+    isSupervisorSilent: ground.machine?.link.isSupervisorSilent,
+  }));
   const audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
   cluster.access.audit = audit;
   certificates?.onChange(() => cluster.access.certificatesChanged());

@@ -188,6 +188,21 @@ describe('three machines with two processes each', () => {
     await until('the machine is ready', () => isReady(a));
   });
 
+  test('the probes and doctor name a supervisor that hangs, and the metrics still answer', async () => {
+    process.kill(a.pid as number, 'SIGSTOP');
+    try {
+      for (const path of ['/healthz', '/readyz/node']) {
+        const answer = await get(a, path);
+        expect([answer.status, await answer.text()]).toEqual([503, expect.stringMatching(/supervisor .* does not answer/)]);
+      }
+      expect(await (await get(a, '/metrics')).text()).toContain('folkmoot_memory_budget_bytes');
+      expect((await folkmoot('doctor', at(b))).stdout).toMatch(/supervisor of node-1 does not answer/);
+    } finally {
+      process.kill(a.pid as number, 'SIGCONT');
+    }
+    await until('the machine is ready', () => isReady(a));
+  });
+
   test.each([0, 1])('the process at place %i is started again when it is killed', async (place) => {
     const before = pidsOf(a);
     process.kill(before[place] as number, 'SIGKILL');

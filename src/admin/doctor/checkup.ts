@@ -78,6 +78,8 @@ export interface NodeVitals {
   readonly load: { readonly requests: number; readonly topSlot: Slot; readonly topRequests: number };
   /** To nodes that it reaches over TCP. */
   readonly unsentHeartbeats?: readonly UnsentHeartbeat[] | undefined;
+  /** Told by the first of a machine's processes. */
+  readonly isSupervisorSilent?: boolean | undefined;
   readonly setup?: NodeSetup | undefined;
 }
 
@@ -126,6 +128,7 @@ export type FindingCode =
   | 'node-dead'
   | 'heartbeat-unsent'
   | 'node-sick'
+  | 'supervisor-silent'
   | 'node-unchecked'
   | 'node-drained'
   | 'catalog-behind'

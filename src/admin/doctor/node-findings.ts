@@ -77,10 +77,20 @@ export function* memberFindings({ status }: Checkup): Iterable<Finding> {
 }
 
 export function* machineFindings({ status, vitals, now_ms }: Checkup): Iterable<Finding> {
-  for (const { node, disk, clockAhead_ms, certificateExpires_ms } of vitals) {
+  for (const { node, disk, clockAhead_ms, certificateExpires_ms, isSupervisorSilent } of vitals) {
     const { name = `node ${node}`, diskFull, sibling } = status.nodes.find(({ id }) => id === node) ?? {};
     // Its disk, clock and certificate are those of the machine's first process.
     if (sibling !== undefined) continue;
+    if (isSupervisorSilent) {
+      yield {
+        code: 'supervisor-silent',
+        severity: 'error',
+        node,
+        problem: `the supervisor of ${name} does not answer`,
+        effect: 'New clients of its single-endpoint and CQL ports hang, and a process that dies is not started again.',
+        cure: 'If its "folkmoot start" has been stopped by a signal, continue it. Otherwise kill it, and start the node again.',
+      };
+    }
     if (disk && !diskFull && disk.free_bytes < Math.min(disk.size_bytes * DISK_FREE_SHARE_MIN, DISK_FREE_BYTES_AMPLE)) {
       const used = Math.floor(100 * (1 - disk.free_bytes / disk.size_bytes));
       yield {

@@ -36,6 +36,7 @@ export type SupervisorOrder =
   /** With the socket; or without, to ask again for its confirmation. */
   | { readonly type: 'connection'; readonly port: SharedPort; readonly serial: number }
   | { readonly type: 'question'; readonly id: number; readonly topic: Topic }
+  | { readonly type: 'pong' }
   /** To the first process, for its `ask-siblings`. */
   | { readonly type: 'sibling-answers'; readonly id: number; readonly answers: readonly Answers[Topic][] };
 
@@ -45,5 +46,6 @@ export type ProcessReport =
   | { readonly type: 'connection-taken'; readonly serial: number }
   | { readonly type: 'answer'; readonly id: number; readonly answer: Answers[Topic] }
   | { readonly type: 'ask-siblings'; readonly id: number; readonly topic: Topic }
+  | { readonly type: 'ping' }
   /** The cluster has taken the process off its list. It ends next. */
   | { readonly type: 'removed' };

@@ -2,6 +2,8 @@
  * The supervisor's side of the ports that a machine has only once. It accepts connections without reading from them, hands each to the
  * next process in turn, and has no part in it afterwards.
  *
+ * A port is open only while a process takes its connections. A client that is refused knows that nothing was executed, and one that is reset does not.
+ *
  * A process gets one socket at a time, and confirms it. Node.js would queue more, but never closes them if the process dies.
  */
 import { createServer, type Server, type Socket } from 'node:net';
@@ -25,6 +27,12 @@ export interface Taker {
   hand(port: SharedPort, serial: number, socket?: Socket): void;
 }
 
+export interface SharedAddress {
+  /** Resolved, so that a port opens without delay. */
+  readonly host: string;
+  readonly ports: Pick<NodePorts, SharedPort>;
+}
+
 interface Accepted {
   readonly port: SharedPort;
   readonly socket: Socket;
@@ -40,39 +48,19 @@ interface Queue {
 
 export class SharedPorts {
   readonly #log: Logger;
-  readonly #servers: Server[] = [];
+  readonly #address: SharedAddress;
+  readonly #onFailure: (error: Error) => void;
+  readonly #servers = new Map<SharedPort, Server>();
   readonly #queues = new Map<Taker, Queue>();
   /** By port, so that clients that connect to both are spread at both. */
   readonly #turns = { redisSingle: 0, cql: 0 };
   #lastSerial = 0;
 
-  constructor(logger: Logger) {
+  /** `onFailure` gets the error of a port that cannot be had. */
+  constructor(address: SharedAddress, logger: Logger, onFailure: (error: Error) => void) {
+    this.#address = address;
     this.#log = logger;
-  }
-
-  /** Rejects with the error of a port that cannot be had. */
-  async listen(host: string, ports: Pick<NodePorts, SharedPort>): Promise<void> {
-    for (const port of SHARED_PORTS) {
-      const server = createServer({ pauseOnConnect: true }, (socket) => {
-        socket.on('error', () => undefined);
-        this.#assign({ port, socket });
-      });
-      await new Promise<void>((resolve, reject) => {
-        server.once('error', (error) => reject(listenError(error, host, ports[port], ALL_PORTS[port].option)));
-        server.listen({ host, port: ports[port], backlog: BACKLOG }, resolve);
-      });
-      server.on('error', (error) => this.#log.error({ error: error.message }, `${port} port failed`));
-      this.#servers.push(server);
-    }
-  }
-
-  /** Whether any process takes connections. */
-  get hasTakers(): boolean {
-    return [...this.#queues.values()].some(({ openPorts }) => openPorts.size > 0);
-  }
-
-  close(): void {
-    for (const server of this.#servers.splice(0)) server.close();
+    this.#onFailure = onFailure;
   }
 
   setOpen(taker: Taker, port: SharedPort, isOpen: boolean): void {
@@ -83,6 +71,7 @@ export class SharedPorts {
       queue.openPorts.delete(port);
       this.#reassign(queue);
     }
+    this.#followTakers();
   }
 
   confirm(taker: Taker, serial: number): void {
@@ -99,6 +88,31 @@ export class SharedPorts {
     this.#queues.delete(taker);
     release(queue);
     this.#reassign(queue);
+    this.#followTakers();
+  }
+
+  #followTakers(): void {
+    for (const port of SHARED_PORTS) {
+      const isTaken = [...this.#queues.values()].some(({ openPorts }) => openPorts.has(port));
+      if (isTaken && !this.#servers.has(port)) this.#servers.set(port, this.#listen(port));
+      else if (!isTaken) {
+        this.#servers.get(port)?.close();
+        this.#servers.delete(port);
+      }
+    }
+  }
+
+  #listen(port: SharedPort): Server {
+    const { host, ports } = this.#address;
+    const server = createServer({ pauseOnConnect: true }, (socket) => {
+      socket.on('error', () => undefined);
+      this.#assign({ port, socket });
+    });
+    server.on('error', (error) => {
+      if (server.listening) this.#log.error({ error: error.message }, `${port} port failed`);
+      else this.#onFailure(listenError(error, host, ports[port], ALL_PORTS[port].option));
+    });
+    return server.listen({ host, port: ports[port], backlog: BACKLOG });
   }
 
   #assign(accepted: Accepted): void {

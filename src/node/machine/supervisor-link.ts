@@ -6,6 +6,10 @@ import { SHARED_PORTS, type SharedPort } from '../../base/process-ports.ts';
 import type { HandedPorts } from '../../doors/common/handed-ports.ts';
 import type { Answers, Assignment, ProcessPlace, ProcessReport, SupervisorOrder, Topic } from './messages.ts';
 
+const PING_MS = 1_000;
+/** Counted in turns of the timer, so that a machine which was frozen as a whole blames nobody. */
+const SILENT_PINGS = 3;
+
 export type Answerer = { readonly [T in Topic]: () => Answers[T] | Promise<Answers[T]> };
 
 /** What a node is given that is one of several processes of a machine. */
@@ -24,12 +28,27 @@ export class SupervisorLink implements HandedPorts {
   /** Set before the node listens, which is when questions begin. */
   answerer: Answerer | undefined;
   readonly #doors = new Map<PortName, (socket: Socket) => void>();
-  readonly #questions = new Map<number, (answers: readonly Answers[Topic][]) => void>();
-  readonly #asked = new Map<Topic, Promise<readonly Answers[Topic][]>>();
+  readonly #questions = new Map<number, (answers: readonly Answers[Topic][] | null) => void>();
+  readonly #asked = new Map<Topic, Promise<readonly Answers[Topic][] | null>>();
   #lastQuestion = 0;
+  /** Turns of the timer since a ping that has no answer yet. */
+  #unanswered = 0;
 
-  constructor() {
+  constructor({ number }: ProcessPlace) {
+    if (number === 1) setInterval(() => this.#ping(), PING_MS).unref();
     process.on('message', (order: SupervisorOrder, socket) => void this.#follow(order, socket as Socket | undefined));
+  }
+
+  /** As the first process finds it. Nobody then accepts at the shared ports, or starts a process again. */
+  get isSupervisorSilent(): boolean {
+    return this.#unanswered > SILENT_PINGS;
+  }
+
+  #ping(): void {
+    if (this.#unanswered++ === 0) void this.tell({ type: 'ping' });
+    if (!this.isSupervisorSilent) return;
+    for (const answer of this.#questions.values()) answer(null);
+    this.#questions.clear();
   }
 
   has(name: PortName): name is SharedPort {
@@ -46,17 +65,18 @@ export class SupervisorLink implements HandedPorts {
     };
   }
 
-  /** For the first process. The supervisor bounds the wait. Anybody may call the probes, so callers share a question that is open. */
-  askSiblings<T extends Topic>(topic: T): Promise<readonly Answers[T][]> {
+  /** For the first process. Null if the supervisor, which bounds the wait, is silent. Anybody may call the probes, so callers share a question that is open. */
+  askSiblings<T extends Topic>(topic: T): Promise<readonly Answers[T][] | null> {
+    if (this.isSupervisorSilent) return Promise.resolve(null);
     const answers =
       this.#asked.get(topic) ??
-      new Promise<readonly Answers[Topic][]>((resolve) => {
+      new Promise<readonly Answers[Topic][] | null>((resolve) => {
         const id = ++this.#lastQuestion;
         this.#questions.set(id, resolve);
         void this.tell({ type: 'ask-siblings', id, topic });
       }).finally(() => this.#asked.delete(topic));
     this.#asked.set(topic, answers);
-    return answers as Promise<readonly Answers[T][]>;
+    return answers as Promise<readonly Answers[T][] | null>;
   }
 
   /** Resolves when the report has left this process. */
@@ -73,7 +93,8 @@ export class SupervisorLink implements HandedPorts {
       await this.tell({ type: 'connection-taken', serial: order.serial });
     } else if (order.type === 'question' && this.answerer !== undefined) {
       await this.tell({ type: 'answer', id: order.id, answer: await this.answerer[order.topic]() });
-    } else if (order.type === 'sibling-answers') {
+    } else if (order.type === 'pong') this.#unanswered = 0;
+    else if (order.type === 'sibling-answers') {
       this.#questions.get(order.id)?.(order.answers);
       this.#questions.delete(order.id);
     }

@@ -48,7 +48,8 @@ export interface SupervisorOptions {
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #log: Logger;
-  readonly #ports: SharedPorts;
+  /** Once the machine's name has been resolved. */
+  #ports: SharedPorts | undefined;
   readonly #running = new Map<number, NodeProcess>();
   /** The processes that the machine needs to be ready: the wanted ones that have a folder, or may make one. */
   readonly #expected = new Set([1]);
@@ -63,7 +64,6 @@ export class Supervisor {
   constructor(options: SupervisorOptions) {
     this.#options = options;
     this.#log = options.logger;
-    this.#ports = new SharedPorts(options.logger);
     this.#machine = options.machine;
     assert(options.stored.length === 0 || options.machine !== 0, 'further processes come after the first has joined');
   }
@@ -71,17 +71,14 @@ export class Supervisor {
   /** Resolves when all processes have ended, after `stop` or the machine's removal. Rejects with the first failure that has ended it. */
   async run(): Promise<void> {
     const { options, wanted, stored } = this.#options;
-    try {
-      // A name may not resolve yet.
-      await ownAddress(options.listen, this.#log, () => this.#isStopping);
-      if (this.#isStopping) return;
-      await this.#ports.listen(options.listen, { redisSingle: options['redis-single-port'], cql: options['cql-port'] });
-      for (const number of stored) if (number <= wanted) this.#expected.add(number);
-      const kept = [1, ...stored].map((number) => this.#orEnd(this.#keepRunning(number)));
-      await Promise.all([...kept, this.#orEnd(this.#addProcesses())]);
-    } finally {
-      this.#ports.close();
-    }
+    // A name may not resolve yet.
+    const host = (await ownAddress(options.listen, this.#log, () => this.#isStopping)) ?? options.listen;
+    if (this.#isStopping) return;
+    const ports = { redisSingle: options['redis-single-port'], cql: options['cql-port'] };
+    this.#ports = new SharedPorts({ host, ports }, this.#log, (error) => this.#end(error));
+    for (const number of stored) if (number <= wanted) this.#expected.add(number);
+    const kept = [1, ...stored].map((number) => this.#orEnd(this.#keepRunning(number)));
+    await Promise.all([...kept, this.#orEnd(this.#addProcesses())]);
     if (this.#failure !== undefined) throw this.#failure;
   }
 
@@ -110,10 +107,12 @@ export class Supervisor {
   }
 
   async #orEnd(work: Promise<void>): Promise<void> {
-    await work.catch((error: unknown) => {
-      this.#failure ??= error;
-      this.stop();
-    });
+    await work.catch((error: unknown) => this.#end(error));
+  }
+
+  #end(failure: unknown): void {
+    this.#failure ??= failure;
+    this.stop();
   }
 
   /** Starts the wanted processes that have no folder yet, once they can join. */
@@ -203,7 +202,7 @@ export class Supervisor {
     );
     this.#setRunning(number, run);
     const status = await run.ended;
-    this.#ports.remove(run);
+    this.#ports?.remove(run);
     this.#setRunning(number, undefined);
     return { run, status };
   }
@@ -252,12 +251,13 @@ export class Supervisor {
         return;
       case 'port':
         // A process that is about to leave would only have to close them again.
-        if (from.number <= this.#options.wanted) this.#ports.setOpen(from, report.port, report.isOpen);
-        // Clients are refused from here on, as by a single node, instead of being accepted and dropped.
-        if (this.#isStopping && !this.#ports.hasTakers) this.#ports.close();
+        if (from.number <= this.#options.wanted) this.#ports?.setOpen(from, report.port, report.isOpen);
         return;
       case 'connection-taken':
-        this.#ports.confirm(from, report.serial);
+        this.#ports?.confirm(from, report.serial);
+        return;
+      case 'ping':
+        from.tell({ type: 'pong' });
         return;
       case 'ask-siblings':
         void this.#askSiblings(report.topic).then((answers) =>

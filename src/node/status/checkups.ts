@@ -1,7 +1,7 @@
 /** Gathers what `folkmoot doctor` goes by: this node's picture of the cluster, and the vitals of all nodes that answer. */
 
 import type { ClusterStatus } from '../../admin/cluster-status.ts';
-import type { Checkup, NodeSetup, NodeVitals } from '../../admin/doctor/checkup.ts';
+import type { Checkup, NodeVitals } from '../../admin/doctor/checkup.ts';
 import { VERSION } from '../../base/package.ts';
 import { count, finite, flag, listOf, optional, orNull, recordOf, text } from '../../base/shape.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
@@ -21,6 +21,7 @@ const VITALS: Procedure<boolean, NodeVitals> = {
     certificateExpires_ms: orNull(finite),
     load: recordOf({ requests: count, topSlot: count, topRequests: count }),
     unsentHeartbeats: optional(listOf(recordOf({ to: count, address: text, cause: text }))),
+    isSupervisorSilent: optional(flag),
     setup: optional(
       recordOf({
         machine: text,
@@ -43,7 +44,7 @@ export function serveVitals(
   disk: DiskUsage,
   certificates: CertificateFiles | null,
   unsent: UnsentHeartbeats,
-  setup: () => NodeSetup,
+  own: () => Pick<NodeVitals, 'setup' | 'isSupervisorSilent'>,
 ): void {
   cluster.rpc.serve(VITALS, () => ({
     node: cluster.identity.node,
@@ -54,7 +55,7 @@ export function serveVitals(
     load: cluster.slots.load.summary(),
     // Where TCP fails too, the heartbeats are not what is wrong.
     unsentHeartbeats: unsent.list().filter(({ to }) => isConnected(cluster, to)),
-    setup: setup(),
+    ...own(),
   }));
 }
 
