@@ -42,6 +42,7 @@ const ALWAYS = inFolders({
   'test/backup': 'keys-rows restores samples standby-roles',
   'test/cluster': 'folder-lock forming graceful lsm-thread membership partition ports power-cut reshaping',
   'test/cql': 'node random retries',
+  'test/operations': 'greedy-commands',
   'test/package': 'embedding-life package',
   'test/postgres-gateway': `as-plain clients consumers failover functions hand-over hostile lost-standby pipelines pooling
     session-state sharing statements subscription-guard users weak-commits`,
@@ -58,7 +59,7 @@ const RELEASE = inFolders({
   'test/cluster': 'addresses growth repeated-writes sites',
   'test/cql': 'drivers gocql python',
   'test/operations':
-    'console-operations deploy-chart deploy-image.release drill findings many-connections.release monitoring verify',
+    'console-operations deploy-chart deploy-image.release drill findings many-connections.release memory-limit.release monitoring verify',
   'test/package': 'applications.release examples old-node',
   'test/postgres-gateway': 'keycloak',
   'test/postgres-servers': 'extensions groups-faults slot-failover upgrade',

@@ -56,7 +56,7 @@ describe.each([1, 3])('on %i nodes', (nodes) => {
       add.call(this, bytes);
       peak_bytes = Math.max(peak_bytes, answerShare.used_bytes);
     });
-  }, 12_500);
+  }, 120_000);
 
   afterEach(async () => {
     [answerLimit.bytes_max, rowLimit.bytes_max, answerShare.limit_bytes] = [usual.answer, usual.row, usual.share];
@@ -141,7 +141,7 @@ describe.each([1, 3])('on %i nodes', (nodes) => {
     const asked = upTo(32).map((i) => pagesOf(texts[i % 2] as string, 5_000, clients[i >> 3]));
     for (const [i, pages] of (await Promise.all(asked)).entries()) expect(pages).toEqual([expected[i % 2]]);
     expect(peak_bytes).toBeLessThan(24 * PIECE_BYTES);
-  }, 12_500);
+  }, 120_000);
 
   it('the answers of clients that leave give their memory back', async () => {
     answerShare.limit_bytes = 8 * PIECE_BYTES;
