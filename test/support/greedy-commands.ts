@@ -36,7 +36,7 @@ DEBUG OBJECT @list|@string
 COPY @string|@list|@numbers|@set|@hash|@zset|@stream|@json @to REPLACE
 MOVE @list|@set|@hash|@zset|@stream|@string 1
 RENAMENX @list @set
-RESTORE @to 0 nothing
+RESTORE|MRESTORE @to 0 nothing
 SORT|SORT_RO @numbers LIMIT 0 10
 SORT @list|@set|@zset ALPHA
 SORT @list BY nosort STORE @to

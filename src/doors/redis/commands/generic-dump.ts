@@ -155,7 +155,7 @@ function lengthOfAll(texts: Iterable<string>): number {
   return length;
 }
 
-function parseDump(bytes: Buffer, gathering: Gathering): RdbValue {
+function parseDump(bytes: Buffer, gathering: ElementGathering): RdbValue {
   if (!isDump(bytes)) throw replyError('ERR DUMP payload version or checksum are wrong');
   try {
     return readDump(bytes, gathering);
@@ -248,7 +248,7 @@ export const restore = {
       throw replyError('BUSYKEY Target key name already exists.');
     }
     const ttl_ms = parseTtl(context, 2);
-    const value = parseDump(context.request.bytes(3), new Gathering());
+    const value = parseDump(context.request.bytes(3), new ElementGathering());
     const expire_ms = ttl_ms === 0 || options.absolute ? ttl_ms : ttl_ms + Math.floor(context.keyspace.lifeBegins_ms);
     restoreKey(context, { key, value, expire_ms }, options);
     context.reply.ok();
@@ -279,7 +279,7 @@ export const mrestore = {
   run(context: CommandContext): void {
     const { request } = context;
     if (request.count % 3 !== 1) throw replyError(arityText('mrestore'));
-    const gathering = new Gathering();
+    const gathering = new ElementGathering();
     const keys: RestoredKey[] = [];
     for (let index = 1; index < request.count; index += 3) {
       const expire_ms = parseTtl(context, index + 1);
