@@ -37,7 +37,7 @@ export const SHARES = {
   answers: 1 / 8,
   /** What the read cache has without borrowing. */
   readCache: 1 / 32,
-  /** Matches that searches keep between their pieces. */
+  /** Matches that searches keep between their pieces, and their caches. */
   searches: 1 / 32,
   /** Log entries for replicas that lag. */
   keptLog: 1 / 128,

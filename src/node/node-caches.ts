@@ -7,7 +7,7 @@ import { sharedMemoryLevels } from '../base/process-memory.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { CacheBudget } from '../doors/common/cache-budget.ts';
 import { vectorMemory } from '../doors/common/vectors/vector-cache.ts';
-import { gatheringMemory } from '../doors/redis/search/gathering.ts';
+import { searchMemory } from '../doors/redis/search/part-cache.ts';
 import { CacheSizes, type SizedCache } from './cache-sizes.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import type { NodeOptions } from './node-api.ts';
@@ -26,7 +26,7 @@ export function makeMemoryBudget(clock: Clock, options: NodeOptions, cluster: Cl
   };
   const caches = [
     ...(options.isReadCacheFixed === false ? [readCache(options.readCache_bytes, cluster)] : []),
-    sized(gatheringMemory, share_bytes('searches')),
+    sized(searchMemory, share_bytes('searches')),
     sized(vectorMemory, share_bytes('vectors')),
   ];
   return new MemoryBudget(clock, memory, new CacheSizes(clock, around, caches));

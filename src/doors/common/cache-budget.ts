@@ -27,10 +27,10 @@ export class CacheBudget {
     this.#held.set(cached, held);
   }
 
-  /** Whether it may hold so many bytes more. */
-  take(cached: Cached, bytes: number, now_ms: number): boolean {
+  /** Whether it may hold so many bytes more, with no more than this `part` of the budget in use. */
+  take(cached: Cached, bytes: number, now_ms: number, part = 1): boolean {
     this.use(cached, now_ms);
-    const fits = (): boolean => this.used_bytes + bytes <= this.limit_bytes;
+    const fits = (): boolean => this.used_bytes + bytes <= part * this.limit_bytes;
     for (const [other, { usedAt_ms }] of fits() ? [] : this.#held) {
       if (fits() || Math.abs(now_ms - usedAt_ms) < this.#idle_ms) break;
       this.release(other);

@@ -7,19 +7,21 @@ const DOCUMENT_BYTES = 1_024;
 
 /** How much a piece may still do. It is counted, since a transaction has no clock. */
 export class Allowance {
-  #left: number;
+  /** In small documents. */
+  used = 0;
+  readonly #limit: number;
 
   constructor(pieces = 1) {
-    this.#left = pieces * PIECE_DOCUMENTS.value;
+    this.#limit = pieces * PIECE_DOCUMENTS.value;
   }
 
   get isSpent(): boolean {
-    return this.#left <= 0;
+    return this.used >= this.#limit;
   }
 
   /** True while the piece may go on. */
   spend(documents = 1, bytes = 0): boolean {
-    this.#left -= documents + bytes / DOCUMENT_BYTES;
-    return this.#left > 0;
+    this.used += documents + bytes / DOCUMENT_BYTES;
+    return !this.isSpent;
   }
 }

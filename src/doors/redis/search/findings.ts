@@ -1,12 +1,11 @@
 /** The best results of one piece: it tests the documents that it is given, ranks them, and adds their content. */
-import { scoreBytes } from '../collections/element-keys.ts';
+import { scoreBytes, scoreOfBytes } from '../collections/element-keys.ts';
 import { metaKey } from '../keys/key-layout.ts';
 import { Allowance } from './allowance.ts';
 import { contentOf, recordedContentOf } from './content.ts';
 import type { Document } from './document.ts';
 import { DocumentReader, type PiecePlace } from './document-reader.ts';
-import { Candidate } from './matching.ts';
-import type { WordForm } from './query.ts';
+import { Candidate, type Found } from './matching.ts';
 import { type Hit, type Rank, Ranking } from './ranking.ts';
 import { type Corpus, scoreOf } from './scoring.ts';
 import type { SearchRequest } from './search-request.ts';
@@ -31,6 +30,8 @@ export const sortKeyOfValue = (value: string): string =>
 
 export const sortKeyOfScore = (score: number): string => scoreBytes(0 - score);
 
+export const scoreOfSortKey = (sortKey: string): number => 0 - scoreOfBytes(sortKey);
+
 export class Findings {
   readonly request: SearchRequest;
   readonly corpus: Corpus | undefined;
@@ -49,11 +50,11 @@ export class Findings {
     return new DocumentReader(this.#place, this.request.schema, new Allowance(pieces));
   }
 
-  /** Whether it matches. `forms`: as `Candidate` takes them. */
-  offer(document: Document | undefined, allowance: Allowance, forms?: readonly WordForm[]): boolean {
+  /** Whether it matches. `found`: as `Candidate` takes them. */
+  offer(document: Document | undefined, allowance: Allowance, found?: readonly Found[]): boolean {
     if (document === undefined) return false;
     const { schema, query, hasContent, columns, recordedColumns } = this.request;
-    const candidate = new Candidate(schema, document, forms);
+    const candidate = new Candidate(schema, document, found);
     const hit = candidate.passes(query.condition) ? this.#hitOf(candidate) : undefined;
     allowance.spend(0, candidate.costInBytes);
     if (hit === undefined || !this.ranking.admits(hit)) return hit !== undefined;

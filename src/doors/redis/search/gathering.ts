@@ -6,19 +6,16 @@
  * leader that lacks it gathers again from the search's position.
  */
 import TinyQueue from 'tinyqueue';
-import { share_bytes } from '../../../base/memory-shares.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { DerivedState } from '../../../tablet/derived-states.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { CacheBudget, type Cached } from '../../common/cache-budget.ts';
+import type { Cached } from '../../common/cache-budget.ts';
 import type { Allowance } from './allowance.ts';
 import { walkEntries } from './entry-walk.ts';
 import type { IndexPart } from './index-part.ts';
+import { IDLE_MS, searchMemory } from './part-cache.ts';
 import type { Plan } from './plan.ts';
 import type { TermRange } from './terms.ts';
-
-const IDLE_MS = 10_000;
-export const gatheringMemory = new CacheBudget(share_bytes('searches'), IDLE_MS);
 
 /** A ref keeps its whole entry in memory. */
 const REF_BYTES = 96;
@@ -62,7 +59,7 @@ export class Gathering implements DerivedState, Cached {
 
   gather(transaction: Transaction, part: IndexPart, allowance: Allowance): void {
     this.#usedAt_ms = transaction.now_ms;
-    gatheringMemory.use(this, this.#usedAt_ms);
+    searchMemory.use(this, this.#usedAt_ms);
     for (let range = this.#ranges.at(-1); range !== undefined; range = this.#ranges.at(-1)) {
       // A read that needs the disk ends the walk, which is then repeated.
       const refs: string[] = [];
@@ -99,7 +96,7 @@ export class Gathering implements DerivedState, Cached {
   }
 
   end(): void {
-    gatheringMemory.release(this);
+    searchMemory.release(this);
   }
 
   #add(ref: string): void {
@@ -108,7 +105,7 @@ export class Gathering implements DerivedState, Cached {
     this.#refs.push(ref);
     this.#unpaid_bytes += REF_BYTES + ref.length;
     if (this.#unpaid_bytes < STEP_BYTES) return;
-    if (!gatheringMemory.take(this, this.#unpaid_bytes, this.#usedAt_ms)) this.evict();
+    if (!searchMemory.take(this, this.#unpaid_bytes, this.#usedAt_ms)) this.evict();
     this.#unpaid_bytes = 0;
   }
 }

@@ -115,8 +115,12 @@ export class IndexPart {
 
   /** The term of an entry, and the ref of its document. */
   readEntry(entry: ByteKey): { term: string; ref: string } {
-    const refAt = entry.length - 1 - entry.charCodeAt(entry.length - 1);
-    return { term: entry.slice(this.entries.length, refAt), ref: entry.slice(refAt, -1) };
+    const term = this.termOfEntry(entry);
+    return { term, ref: entry.slice(this.entries.length + term.length, -1) };
+  }
+
+  termOfEntry(entry: ByteKey): string {
+    return entry.slice(this.entries.length, entry.length - 1 - entry.charCodeAt(entry.length - 1));
   }
 
   /** It reads its vectors from the transaction when they are needed. */

@@ -8,10 +8,10 @@ import { FuzzyWord } from './fuzzy.ts';
 import type { Condition, Measure, Pattern, QueryWord, WordForm } from './query.ts';
 import type { Field, Schema } from './schema.ts';
 import { tagsIn } from './terms.ts';
-import { wordsOf } from './words.ts';
+import { mayFollow, wordsOf } from './words.ts';
 
-/** Stands between the values of a field, so that no phrase spans two. */
-const GAP = '';
+/** No byte is this character. Two stand between the values of a field, so that no phrase spans them. */
+const GAP = '\u0100';
 /** Of the work for one document, whose test cannot be interrupted. */
 export const WORK_MAX = 64 * 1_048_576;
 const CONDITION_WORK = 256;
@@ -20,21 +20,29 @@ const FUZZY_WORK_PER_BYTE = 8;
 /** So much work costs as much as to read a byte. */
 const WORK_PER_BYTE = 8;
 
+/** A form of a query's word, and the form of a vocabulary or the tag by which a document has it. */
+export interface Found {
+  readonly form: WordForm;
+  readonly text: string;
+}
+
 export class Candidate {
   readonly document: Document;
   readonly #schema: Schema;
-  readonly #forms: readonly WordForm[] | undefined;
+  readonly #found: readonly Found[] | undefined;
   /** The bytes that conditions have looked through, and some for each condition. */
   #work = 0;
   /** The tags or words of each field that has been looked at. */
   readonly #tokens: string[][] = [];
+  /** The words of each field in which a phrase was looked for, as `lineOf` joins them. */
+  readonly #lines: string[] = [];
   /** By the ordinal of the word; null when it is not there. */
   readonly #counts: (number | null)[] = [];
   #wordCount: number | undefined;
 
-  /** `forms`: it is known to have no other forms of the query's words. To look for one in vain costs most. */
-  constructor(schema: Schema, document: Document, forms?: readonly WordForm[]) {
-    this.#forms = forms;
+  /** `found`: it is known to have no other forms of the query's words. To look for one in vain costs most. */
+  constructor(schema: Schema, document: Document, found?: readonly Found[]) {
+    this.#found = found;
     this.#schema = schema;
     this.document = document;
   }
@@ -95,7 +103,9 @@ export class Candidate {
       case 'word':
         return this.weightedCount(condition.word) !== undefined;
       case 'phrase':
-        if (condition.words.some((word) => this.weightedCount(word) === undefined)) return false;
+        // The entries have told already that it has all the words.
+        if (this.#found === undefined && condition.words.some((word) => this.weightedCount(word) === undefined))
+          return false;
         return condition.fields.some((field) => this.#hasPhrase(field, condition.texts));
       case 'numbers':
         return document.texts(condition.field).some((value) => condition.lo <= value && value < condition.hi);
@@ -125,8 +135,8 @@ export class Candidate {
     let total = this.#counts[ordinal];
     if (total !== undefined) return total ?? undefined;
     for (const form of forms) {
-      if (this.#forms?.includes(form) === false) continue;
-      for (const count of this.#countsOf(form)) total = (total ?? 0) + count * Number(form.field.weight);
+      const count = this.#countOf(form);
+      if (count > 0) total = (total ?? 0) + count * Number(form.field.weight);
     }
     // As in Redis, a pattern scores one of the tags that fit it.
     if (total !== undefined && forms[0]?.field.type === 'TAG') total = 1;
@@ -137,6 +147,15 @@ export class Candidate {
   /** How many entries an index has for it. */
   entriesOf(form: WordForm): number {
     return this.#countsOf(form).length;
+  }
+
+  #countOf(form: WordForm): number {
+    let sum = 0;
+    if (this.#found === undefined) for (const count of this.#countsOf(form)) sum += count;
+    else
+      for (const { form: its, text } of this.#found)
+        if (its === form) sum += this.#countsOf({ field: form.field, text })[0] ?? 0;
+    return sum;
   }
 
   /** Of each different word that is of this form. */
@@ -163,9 +182,13 @@ export class Candidate {
 
   #hasPhrase(field: Field, words: readonly string[]): boolean {
     this.#spend(this.document.bytesOf(field));
-    // No byte is this character, and the runtime's search is linear where a loop over words would not be.
-    const line = (list: readonly string[]): string => `\u0100${list.join('\u0100')}\u0100`;
-    return line(this.#tokensOf(field)).includes(line(words));
+    if (this.#lines[field.ordinal] === undefined) {
+      const [texts, { stopWords }, [first = '', second]] = [this.document.texts(field), this.#schema, words];
+      if (second !== undefined && !texts.some((text) => mayFollow(text, first, second, stopWords))) return false;
+      this.#lines[field.ordinal] = texts.map((text) => lineOf(wordsOf(text, stopWords))).join('');
+    }
+    // The runtime's search is linear, where a loop over words would not be.
+    return (this.#lines[field.ordinal] as string).includes(lineOf(words));
   }
 
   /** Whether it may be done. */
@@ -179,10 +202,12 @@ export class Candidate {
     this.#tokens[field.ordinal] ??=
       field.type === 'TAG'
         ? tagsIn(document, field)
-        : document.texts(field).flatMap((text) => wordsOf(text, this.#schema.stopWords).concat(GAP));
+        : document.texts(field).flatMap((text) => wordsOf(text, this.#schema.stopWords));
     return this.#tokens[field.ordinal] as string[];
   }
 }
+
+const lineOf = (words: readonly string[]): string => GAP + words.join(GAP) + GAP;
 
 function fits({ text, isOpenBefore, isOpenAfter }: Pattern, token: string): boolean {
   if (token === '') return false;

@@ -8,12 +8,12 @@ import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
 import { SearchIndexes } from './cluster/search-indexes.ts';
 import { FuzzyWord } from './fuzzy.ts';
-import { gatheringMemory } from './gathering.ts';
 import { IndexPart } from './index-part.ts';
 import { blobOf, isWithinEdits } from './model.test-support.ts';
+import { searchMemory } from './part-cache.ts';
 import { toUtf8 } from './words.ts';
 
-const { limit_bytes } = gatheringMemory;
+const { limit_bytes } = searchMemory;
 let doors: TestDoors;
 let client: RawClient;
 
@@ -24,7 +24,7 @@ beforeEach(async () => {
 afterEach(async () => {
   await doors.stop();
   vi.restoreAllMocks();
-  gatheringMemory.limit_bytes = limit_bytes;
+  searchMemory.limit_bytes = limit_bytes;
 });
 
 const search = (query: string, options = '', ...last: Buffer[]) =>
@@ -101,6 +101,60 @@ test('counts, tag values, the newest and the best for several words read few rec
   expect([grouped.result, grouped.keys < 1_100]).toEqual([[5, ['g', 'g0', 'n', '200']], true]);
 });
 
+/** Every seventh has `alpha` twice, every second `bravo`, and every tenth `delta`. Longer ones score less. */
+const TEXTS = `'t', (i % 7 == 0 and 'alpha ' or '') .. 'alpha ' .. (i % 10 == 0 and 'delta ' or 'x ') .. (i % 2 == 0 and 'bravo' or 'x') .. string.rep(' x', i % 5)`;
+
+test.for(['alpha', '%alphe%', 'alpha bravo', 'alpha|bravo'])(
+  'once its documents are known, %s reads only the best of them, and no entries',
+  async (query) => {
+    await client.line('FT.CREATE i SCHEMA t TEXT');
+    await fill(600, TEXTS);
+    const first = await search(query, 'LIMIT 0 3 WITHSCORES');
+    const { result, keys } = await readsOf(() => search(query, 'LIMIT 0 3 WITHSCORES'));
+    expect(result).toEqual(first);
+    expect(keys).toBeLessThan(100);
+  },
+);
+
+test('what is known of documents and terms follows writes, and has half of the memory at most', async () => {
+  await client.line('FT.CREATE i SCHEMA t TEXT');
+  await fill(600, TEXTS);
+  const best = () => search('%alphe%', 'LIMIT 0 1');
+  expect(await best()).toEqual([600, '{p}105']);
+  await client.call('HSET', '{p}9', 't', 'alpha alpha alpha');
+  expect(await best()).toEqual([600, '{p}9']);
+  await client.call('HSET', 'new', 't', 'alphe alphe alphe alphe alphe');
+  await client.last('DEL {p}1|DEL {p}2');
+  expect(await best()).toEqual([599, 'new']);
+  await client.line('FLUSHALL');
+  await client.line('FT.CREATE i SCHEMA t TEXT');
+  expect(await best()).toEqual([0]);
+  await fill(600, TEXTS);
+  searchMemory.limitTo(0);
+  searchMemory.limit_bytes = 100_000;
+  expect(await best()).toEqual([600, '{p}105']);
+  expect(searchMemory.used_bytes).toSatisfy((bytes) => bytes > 0 && bytes <= 50_000);
+});
+
+test('a phrase is looked for only in the documents that have all its words', async () => {
+  await client.line('FT.CREATE i SCHEMA t TEXT');
+  await fill(
+    600,
+    "'t', (i % 2 == 0 and 'alpha' or 'x') .. (i % 4 == 0 and ' the ' or ' x ') .. (i % 3 == 0 and 'bravo' or 'x')",
+  );
+  const record = vi.spyOn(IndexPart.prototype, 'record');
+  expect(await search('"alpha bravo"', 'LIMIT 0 1')).toEqual([50, '{p}108']);
+  expect(record).toHaveBeenCalledTimes(100);
+});
+
+test('a fuzzy word passes over the words whose next letter cannot fit', async () => {
+  await client.line('FT.CREATE i SCHEMA t TEXT');
+  await fill(26 * 26, "'t', string.char(97 + i % 26, 97 + math.floor(i / 26) % 26) .. 'xyz'");
+  const compared = vi.spyOn(FuzzyWord.prototype, 'nextAfter');
+  expect(await search('%mnxyz%', 'LIMIT 0 0')).toEqual([51]);
+  expect(compared.mock.calls.length).toBeLessThan(150);
+});
+
 test('a vector search reads few texts, even the first, and a search for words no vectors', async () => {
   await client.line('FT.CREATE i SCHEMA t TEXT v VECTOR HNSW 6 TYPE FLOAT32 DIM 256 DISTANCE_METRIC L2');
   await fill(300, "'v', string.rep(struct.pack('<f', i), 256), 't', string.rep('.', 16000) .. 'word'");
@@ -142,6 +196,8 @@ test('a list of 20,000 tags is answered', async () => {
 test('a wide range is counted exactly beside a writer, by a leader that forgets, without room, and without the part', async () => {
   await client.line('FT.CREATE i SCHEMA n NUMERIC');
   await fill(4_500, "'n', i");
+  searchMemory.limitTo(0);
+  searchMemory.limit_bytes = limit_bytes;
   const writer = await doors.single();
   const count = () => search('@n:[-inf +inf]', 'LIMIT 0 0');
   let reply: Decoded | undefined;
@@ -157,8 +213,8 @@ test('a wide range is counted exactly beside a writer, by a leader that forgets,
     .mockImplementationOnce(use)
     .mockImplementationOnce(use)
     .mockReturnValueOnce(undefined);
-  expect([await count(), gatheringMemory.used_bytes]).toEqual([[4_500], 0]);
-  gatheringMemory.limit_bytes = 0;
+  expect([await count(), searchMemory.used_bytes]).toEqual([[4_500], 0]);
+  searchMemory.limit_bytes = 0;
   expect(await count()).toEqual([4_500]);
   let pieces = 0;
   vi.spyOn(SearchIndexes.prototype, 'isSection').mockImplementation(() => ++pieces < 4);
@@ -171,8 +227,8 @@ test('a fuzzy word skips no word that fits it', () => {
   for (let round = 0; round < 100; round += 1) {
     const [word, edits, others] = [draw(), 1 + prng.below(3), Array.from({ length: 100 }, draw)];
     const fuzzy = new FuzzyWord(toUtf8(word), edits);
-    const misfits = others.flatMap((each) => fuzzy.misfitOf(toUtf8(each)) ?? []);
-    const left = others.filter((each) => !misfits.some((start) => `${toUtf8(each)}\0`.startsWith(start)));
+    const gaps = others.map(toUtf8).map((each) => [each, fuzzy.nextAfter(each) ?? each] as const);
+    const left = others.filter((each) => !gaps.some(([from, to]) => from <= toUtf8(each) && toUtf8(each) < to));
     expect(left).toEqual(others.filter((each) => isWithinEdits(word, each, edits)));
   }
 });

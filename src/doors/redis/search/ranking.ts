@@ -25,7 +25,7 @@ export interface Rank {
 
 export interface Hit extends Rank {
   readonly score: number;
-  /** Those of `Query.distances`. Only the leader has them. */
+  /** Those of `Query.distances`. Only the leader reads them: a piece that travels between nodes loses them. */
   readonly distances?: readonly string[];
   /** Of one that stands for a group of matches: the state of their reducers (aggregate/reduction.ts). */
   readonly state?: readonly number[] | undefined;

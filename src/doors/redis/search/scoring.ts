@@ -11,9 +11,12 @@ export interface Corpus {
   readonly frequencies: readonly number[];
 }
 
+/** What a score is computed from. */
+export type Scorable = Pick<Candidate, 'wordCount' | 'highestCount' | 'weightedCount' | 'matches' | 'isOverworked'>;
+
 export interface Scorer {
   /** Of a word that occurs `count` times, and that `frequency` documents have. */
-  ofWord(count: number, frequency: number, corpus: Corpus, candidate: Candidate): number;
+  ofWord(count: number, frequency: number, corpus: Corpus, candidate: Scorable): number;
   /** What `ofWord` stays below, whatever the count. */
   ceiling?(frequency: number, corpus: Corpus): number;
   /** Of alternatives only the best counts. */
@@ -62,7 +65,7 @@ interface Scored {
 }
 
 /** Of a document that matches. It is finite. */
-export function scoreOf({ schema, query, scorer }: Scored, candidate: Candidate, corpus: Corpus): number {
+export function scoreOf({ schema, query, scorer }: Scored, candidate: Scorable, corpus: Corpus): number {
   const ofWord = (word: QueryWord): number => {
     const count = candidate.weightedCount(word) ?? 0;
     const frequency = corpus.frequencies[word.ordinal] as number;

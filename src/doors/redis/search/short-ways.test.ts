@@ -12,6 +12,7 @@ const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 4) }, (_, at) 
 const HOUR_MS = 3_600_000;
 const LONG = 'x'.repeat(200);
 const WORDS = ['run', 'running', 'runs', 'dog', 'dogs', 'cat', 'rare', 'größe', `${LONG}a`, `${LONG}b`];
+const FUZZY = ['%run%', '%dogs%', '%%rune%%', '%grüße%', '@b:%%%cab%%%', '%none%'];
 const TAGS = ['red', 'RED', 'green', 'blue', '', 'a\0b', 'a\x01b', LONG, `${LONG}a`, `${LONG}b`];
 const SCORERS = ['BM25STD', 'BM25STD', 'BM25STD', 'BM25STD.TANH', 'TFIDF', 'DISMAX', 'DOCSCORE'];
 /** Many begin with another, whose entries may then sort behind theirs. The last are too long to be their own refs. */
@@ -66,6 +67,10 @@ function randomSearch(prng: Prng): string[] {
     () => words().join('|'),
     () => words().join('|'),
     () => [...words(), weighted(tags(2))].join('|'),
+    () => words().slice(0, 2).join(' '),
+    () => `(${words().join('|')}) (${words().join('|')})`,
+    () => `"${some(prng, WORDS, 3).join(' ')}" ${prng.pick(['', '', 'dog'])}`,
+    () => `${prng.pick(FUZZY)}${prng.pick(['', '', '|cat', ' run'])}`,
   ])();
   const order = prng.pick(['', '', '', 'SORTBY n ASC', 'SORTBY n DESC', 'SORTBY m']);
   const limit = `LIMIT ${prng.pick([0, 0, 2])} ${prng.pick([0, 1, 2, 3, 10, 100])}`;
@@ -88,7 +93,7 @@ test.for(seeds)('the short ways answer as the general way does, seed %i', { time
   await client.last(`DEBUG SET-ACTIVE-EXPIRE 0|SELECT ${prng.below(2)}`);
   const schema = [
     'a AS a TEXT',
-    'b AS b TEXT WEIGHT 3',
+    'b AS b TEXT WEIGHT 3.1',
     'n AS n NUMERIC',
     'm AS m NUMERIC',
     'g AS g TAG INDEXEMPTY',

@@ -5,13 +5,14 @@ import { Allowance } from './allowance.ts';
 import { Candidates, type Cursor } from './candidates.ts';
 import type { PiecePlace } from './document-reader.ts';
 import { SEEK_COST, walkEntries } from './entry-walk.ts';
+import { FuzzyTerms } from './fuzzy-terms.ts';
 import type { IndexPart } from './index-part.ts';
 import { Candidate } from './matching.ts';
 import { rangeOfForm } from './plan.ts';
 import type { Query, WordForm } from './query.ts';
 import type { Corpus } from './scoring.ts';
 import { SearchRequest } from './search-request.ts';
-import { FIELD_BYTES, type TermRange } from './terms.ts';
+import { beginningWith, FIELD_BYTES, type TermRange, textTerm } from './terms.ts';
 
 /** Entries are counted so many at a time, which costs as much as to read so many documents. */
 const COUNTED_MAX = threshold('redis.countedEntries', 16_384);
@@ -80,8 +81,7 @@ function ofEntries(transaction: Transaction, part: IndexPart, forms: readonly Wo
   const allowance = new Allowance();
   let { form, position } = tally.next !== undefined && 'form' in tally.next ? tally.next : { form: 0, position: '' };
   while (form < forms.length && !allowance.isSpent) {
-    const range = rangeOfForm(forms[form] as WordForm);
-    const { count = 0, next } = range === undefined ? {} : countEntries(transaction, part, range, position, allowance);
+    const { count, next } = countForm(transaction, part, forms[form] as WordForm, position, allowance);
     tally.entries[form] = (tally.entries[form] as number) + count;
     position = next ?? '';
     if (next === undefined) form += 1;
@@ -94,6 +94,32 @@ interface Counted {
   readonly next: string | undefined;
 }
 
+function countForm(
+  transaction: Transaction,
+  part: IndexPart,
+  form: WordForm,
+  from: string,
+  allowance: Allowance,
+): Counted {
+  const range = rangeOfForm(form);
+  if (range === undefined) return { count: 0, next: undefined };
+  if (range.fuzzy === undefined) return countEntries(transaction, part, range, from, allowance);
+  const words = from === '' ? FuzzyTerms.wordsOf(transaction, part, form.field, range.fuzzy, allowance) : undefined;
+  let count = 0;
+  if (words === undefined) {
+    const next = walkEntries(transaction, part, range, from, allowance, () => (count += 1));
+    return { count, next };
+  }
+  for (const word of words) {
+    const ofWord = beginningWith(textTerm(form.field, word));
+    if (allowance.isSpent) return { count, next: ofWord.lo };
+    const counted = countEntries(transaction, part, ofWord, '', allowance);
+    count += counted.count;
+    if (counted.next !== undefined) return { count, next: counted.next };
+  }
+  return { count, next: undefined };
+}
+
 /** A common word must not make a selective search cost as much as its entries. `until`: of `IndexPart.writes`. */
 const remembered = new WeakMap<IndexPart, Map<string, Counted & { readonly until: number }>>();
 
@@ -104,11 +130,6 @@ function countEntries(
   from: string,
   allowance: Allowance,
 ): Counted {
-  if (range.fuzzy !== undefined) {
-    let count = 0;
-    const next = walkEntries(transaction, part, range, from, allowance, () => (count += 1));
-    return { count, next };
-  }
   const [lo, hi] = [part.entries + (from || range.lo), part.entries + range.hi];
   const counts = remembered.get(part);
   const known = counts?.get(lo + hi);

@@ -11,6 +11,7 @@ import { stemOfDocument } from './words.ts';
 export const STEM_MARK = '\x02';
 /** After so many look-ups a map is cheaper than to search the text. */
 const SEARCHES_MAX = 32;
+const [ZERO, ONE] = [0x30, 0x31];
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are the separators
 const [SEPARATORS, ESCAPES] = [/[\x00-\x03]/g, /\x03(\d)/g];
 
@@ -47,29 +48,38 @@ export class Vocabulary {
   }
 
   get wordCount(): number {
-    return this.#numberAt(0);
+    return numberAt(this.text, 0);
   }
 
   get highestCount(): number {
-    return this.#numberAt(this.text.indexOf(',') + 1);
+    return numberAt(this.text, this.text.indexOf(',') + 1);
   }
 
   countOf(form: string): number {
     this.#searches += 1;
-    if (this.#searches > SEARCHES_MAX) return this.counts().get(form) ?? 0;
+    return this.#searches > SEARCHES_MAX ? (this.counts().get(form) ?? 0) : countIn(this.text, form);
+  }
+
+  /** The part of the text with the forms that occur more than once. */
+  repeated(): string {
     const { text } = this;
-    for (let at = text.indexOf(form); at >= 0; at = text.indexOf(form, at + form.length + 1)) {
-      if (text.charCodeAt(at - 1) === 0 && text.charCodeAt(at + form.length) === 1)
-        return this.#numberAt(at + form.length + 1);
-      if (at >= text.length) break;
+    let repeated = '';
+    for (let at = text.indexOf('\0'); at >= 0;) {
+      const next = text.indexOf('\0', at + 1);
+      const end = next < 0 ? text.length : next;
+      if (text.charCodeAt(end - 2) !== 1 || text.charCodeAt(end - 1) !== ONE) repeated += text.slice(at, end);
+      at = next;
     }
-    return 0;
+    return repeated;
   }
 
   /** The count of each word that fits. */
   countsOf(fits: (word: string) => boolean): number[] {
-    const found: number[] = [];
-    for (const [form, count] of this.counts()) if (form[0] !== STEM_MARK && fits(textOfForm(form))) found.push(count);
+    const [{ text }, found] = [this, [] as number[]];
+    for (let at = text.indexOf('\0'); at >= 0; at = text.indexOf('\0', at + 1)) {
+      const end = text.indexOf('\x01', at);
+      if (text[at + 1] !== STEM_MARK && fits(textOfForm(text.slice(at + 1, end)))) found.push(numberAt(text, end + 1));
+    }
     return found;
   }
 
@@ -79,7 +89,7 @@ export class Vocabulary {
     const { text } = this;
     const [found, form] = [[] as number[], formOf(start)];
     for (let at = text.indexOf(form); at >= 0; at = text.indexOf(form, at + 1))
-      if (text.charCodeAt(at - 1) === 0) found.push(this.#numberAt(text.indexOf('\x01', at) + 1));
+      if (text.charCodeAt(at - 1) === 0) found.push(numberAt(this.text, text.indexOf('\x01', at) + 1));
     return found;
   }
 
@@ -90,15 +100,25 @@ export class Vocabulary {
     this.#counts = new Map();
     for (let at = text.indexOf('\0'); at >= 0; at = text.indexOf('\0', at + 1)) {
       const end = text.indexOf('\x01', at);
-      this.#counts.set(text.slice(at + 1, end), this.#numberAt(end + 1));
+      this.#counts.set(text.slice(at + 1, end), numberAt(this.text, end + 1));
     }
     return this.#counts;
   }
+}
 
-  #numberAt(start: number): number {
-    let value = 0;
-    for (let at = start; at < this.text.length && this.text.charCodeAt(at) >= 0x30; at += 1)
-      value = 10 * value + this.text.charCodeAt(at) - 0x30;
-    return value;
+/** In the text of a vocabulary, or a part of it. 0 for a form that it does not have. */
+export function countIn(text: string, form: string): number {
+  for (let at = text.indexOf(form); at >= 0; at = text.indexOf(form, at + form.length + 1)) {
+    if (text.charCodeAt(at - 1) === 0 && text.charCodeAt(at + form.length) === 1)
+      return numberAt(text, at + form.length + 1);
+    if (at >= text.length) break;
   }
+  return 0;
+}
+
+function numberAt(text: string, start: number): number {
+  let value = 0;
+  for (let at = start; at < text.length && text.charCodeAt(at) >= ZERO; at += 1)
+    value = 10 * value + text.charCodeAt(at) - ZERO;
+  return value;
 }

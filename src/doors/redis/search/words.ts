@@ -14,6 +14,11 @@ const BEYOND_ASCII = /[\x80-\xff]/;
 /** Shorter words of a document have no stem. */
 const STEMMED_LENGTH_MIN = 4;
 const STEMMED_LENGTH_MAX = 64;
+/** V8 copies a part of a text that is no longer. */
+const COPIED_LENGTH_MAX = 12;
+/** A look behind an occurrence of a word may pass over all of the text. */
+const LOOKS_MAX = 16;
+const NEXT_WORD = new RegExp(WORD);
 
 export const fromUtf8 = (bytes: string): string =>
   BEYOND_ASCII.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes;
@@ -40,6 +45,20 @@ export function wordsOf(text: string, stopWords: ReadonlySet<string>): string[] 
   return (fold(text).match(WORD) ?? []).map(unescaped).filter((word) => !stopWords.has(word));
 }
 
+/** False only if `second` follows `first` nowhere in `wordsOf`. It costs a small part of that. */
+export function mayFollow(text: string, first: string, second: string, stopWords: ReadonlySet<string>): boolean {
+  if (text.includes('\\')) return true;
+  const folded = fold(text);
+  for (let at = folded.indexOf(first), looks = 0; at >= 0; at = folded.indexOf(first, at + 1), looks += 1) {
+    NEXT_WORD.lastIndex = at + first.length;
+    let word: string | undefined;
+    do word = NEXT_WORD.exec(folded)?.[0];
+    while (word !== undefined && stopWords.has(word));
+    if (word === second || looks === LOOKS_MAX) return true;
+  }
+  return false;
+}
+
 export const stemOfQuery = (word: string): string => (word.length > STEMMED_LENGTH_MAX ? word : stem(word));
 
 export const stemOfDocument = (word: string): string => (word.length < STEMMED_LENGTH_MIN ? word : stemOfQuery(word));
@@ -59,4 +78,5 @@ function trimmed(text: string): string {
 }
 
 /** A part of a text keeps the whole text in memory, where no limit would count it. A copy does not. */
-export const detached = (part: string): string => Buffer.from(part, 'latin1').latin1Slice();
+export const detached = (part: string): string =>
+  part.length <= COPIED_LENGTH_MAX ? part : Buffer.from(part, 'latin1').latin1Slice();
