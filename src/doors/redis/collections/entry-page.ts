@@ -4,7 +4,6 @@
  */
 import { assert } from '../../../base/assert.ts';
 import { copyBytes } from '../../../base/copy-bytes.ts';
-import { Slab } from '../../../base/slab.ts';
 import { viewOf } from '../../../base/view-of.ts';
 import { putVarint, sizeOfVarint } from '../../../storage/varint.ts';
 import type { ElementVisitor } from './element-space.ts';
@@ -12,8 +11,7 @@ import { PackedReader, packedTextBytes, putText } from './payload.ts';
 
 export const NO_BYTES: Buffer = Buffer.alloc(0);
 
-/** Most changed pages are replaced within their batch. In Node's pool, each counter of a tree that lives on would keep many of them. */
-const versions = new Slab();
+export type Allocate = (bytes: number) => Buffer;
 
 export interface Entry {
   readonly key: string;
@@ -64,9 +62,9 @@ function dataOf({ buffer, start, end }: PackedReader): Buffer {
 }
 
 /** The page with this entry at the spot of its key, or with none. */
-export function spliced({ page, from, to }: Spot, entry?: Entry): Buffer {
+export function spliced(allocate: Allocate, { page, from, to }: Spot, entry?: Entry): Buffer {
   const size = entry === undefined ? 0 : entryBytes(entry.key, entry.data);
-  const changed = versions.allocate(page.length - (to - from) + size);
+  const changed = allocate(page.length - (to - from) + size);
   // Copying all, and moving a part, is cheaper than making views of the parts.
   if (changed.length >= page.length) {
     changed.set(page);

@@ -4,7 +4,7 @@ import { CountedIndex, type Weights } from './counted-index.ts';
 import type { CountedTree } from './counted-tree.ts';
 import { Order, OrderEnd } from './element-keys.ts';
 import { ElementSpace } from './element-space.ts';
-import { byKey, type Entry } from './entry-page.ts';
+import { type Allocate, byKey, type Entry } from './entry-page.ts';
 import { IndexTree } from './index-cache.ts';
 import { MemberPages } from './member-pages.ts';
 import { layoutOf, type PageLayout, readLayout } from './page-layout.ts';
@@ -39,6 +39,7 @@ export class LargePart {
   readonly #raw: Buffer | undefined;
   #tree: IndexTree | undefined;
   #counted: CountedTree | undefined;
+  readonly #allocate: Allocate = (bytes) => this.#keyspace.pageWrites.allocate(this.#keyspace.transaction, bytes);
 
   /** `order`: what has ranks. */
   constructor(keyspace: Keyspace, slot: number, order: string, head: LargeHead, raw?: Buffer) {
@@ -54,7 +55,7 @@ export class LargePart {
     const stored = raw === undefined || order === Order.position ? undefined : readLayout(raw);
     // The stale members of a sorted set are not among its count.
     this.layout = stored ?? layoutOf(0, head.count + (order === Order.score ? head.expiring : 0));
-    this.members = new MemberPages(this.space, this.layout);
+    this.members = new MemberPages(this.space, this.layout, this.#allocate);
   }
 
   get hasPages(): boolean {
@@ -87,7 +88,7 @@ export class LargePart {
 
   get #scorePages(): ScorePages {
     if (this.#counted instanceof ScorePages) return this.#counted;
-    const pages = new ScorePages(this.space, this.#openTree(), this.count, this.levels, this.layout);
+    const pages = new ScorePages(this.space, this.#openTree(), this.count, this.levels, this.layout, this.#allocate);
     this.#counted = pages;
     return pages;
   }

@@ -17,6 +17,7 @@ import { threshold } from '../../../base/thresholds.ts';
 import { HASH_RANGE, hashBytes, hashOfSuffix, Order, OrderEnd, wordBytes } from './element-keys.ts';
 import type { ElementSpace, ElementVisitor } from './element-space.ts';
 import {
+  type Allocate,
   type Entry,
   entriesIn,
   entryAt,
@@ -55,6 +56,7 @@ export type Draw = (bound: number) => number;
 export class MemberPages {
   readonly #space: ElementSpace;
   readonly #layout: PageLayout;
+  readonly #allocate: Allocate;
   /** The page that was used last: a write follows a read, and algebra goes through the buckets in their order. */
   #bucket = -1;
   #page = NO_BYTES;
@@ -62,7 +64,8 @@ export class MemberPages {
   #lastSpot: Spot | undefined;
 
   /** It keeps `layout` up to date. */
-  constructor(space: ElementSpace, layout: PageLayout) {
+  constructor(space: ElementSpace, layout: PageLayout, allocate: Allocate) {
+    this.#allocate = allocate;
     this.#space = space;
     this.#layout = layout;
   }
@@ -288,7 +291,7 @@ export class MemberPages {
 
   #splice(key: string, spot: Spot, entry?: Entry): void {
     const layout = this.#layout;
-    const page = spliced(spot, entry);
+    const page = spliced(this.#allocate, spot, entry);
     this.#write(this.#bucketOf(key), page);
     layout.pageBytes += page.length - spot.page.length;
     layout.inPages += (entry === undefined ? 0 : 1) - (spot.data === undefined ? 0 : 1);

@@ -1,11 +1,11 @@
 /** What pages read, log and hold where members are large, or a conversion is under way. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { PendingBatch } from '../../../storage/overlay/pending-batch.ts';
 import { startDoors } from '../door.test-support.ts';
-import { hashBytes } from './element-keys.ts';
+import { hashBytes, Order } from './element-keys.ts';
 import { ElementSpace } from './element-space.ts';
 import { commandLimit } from './gathering.ts';
 import { openHash, openSet, openSortedSet } from './open.ts';
@@ -191,3 +191,31 @@ test('SPOP with a count logs no more than a command may hold', async () => {
     await doors.stop();
   }
 }, 60_000);
+
+test.each(['SREM', 'SADD'])(
+  '%s of many members is refused when their pages are more than a command may hold',
+  async (name) => {
+    const doors = await startDoors();
+    onTestFinished(() => doors.stop());
+    const client = await doors.single();
+    await client.call('SADD', 'set', ...numbered(40_000));
+    commandLimit.bytes_max = 130_000;
+    const members = numbered(400).map((member) => (name === 'SADD' ? `${member}:new` : member));
+    expect(await client.call(name, 'set', ...members)).toMatch(/would hold more elements/);
+    expect(await client.call('SCARD', 'set')).toBe(40_000);
+    expect(await client.call(name, 'set', ...members.slice(0, 50))).toBe(50);
+  },
+);
+
+test('the pages that one command leaves behind keep few of their earlier versions alive', () => {
+  const rig = sortedSetOf(v0_7, numbered(10_000));
+  const last = new Map<string, Buffer>();
+  ElementSpace.prototype.put = function (this: ElementSpace, key, value) {
+    if (key.startsWith(Order.scorePage)) last.set(key, value);
+    put.call(this, key, value);
+  };
+  const set = openSortedSet(rig.begin(), SLOT, KEY);
+  for (let score = 0; score < 10_000; score += 1) set.set(`m${score}`, score + 0.5, score);
+  const kept = new Set(last.values().map(({ buffer }) => buffer));
+  expect(kept.values().reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(2_000_000);
+});

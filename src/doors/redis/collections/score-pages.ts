@@ -18,6 +18,7 @@ import { type Block, CountedTree, type Counter, shortestBetween } from './counte
 import { Order, OrderEnd, SCORE_BYTES, STAND_IN_BYTES } from './element-keys.ts';
 import type { ElementSpace, ElementVisitor } from './element-space.ts';
 import {
+  type Allocate,
   type Entry,
   entryAt,
   entryBytes,
@@ -39,12 +40,21 @@ const LEAST_PART = 1 / 4;
 
 export class ScorePages extends CountedTree implements ScoreOrder {
   readonly #layout: PageLayout;
+  readonly #allocate: Allocate;
   /** The page that was used last, by its separator. Never one that was made of single entries. */
   #separator: string | undefined;
   #page = NO_BYTES;
 
-  constructor(space: ElementSpace, tree: IndexTree, count: number, levels: number, layout: PageLayout) {
+  constructor(
+    space: ElementSpace,
+    tree: IndexTree,
+    count: number,
+    levels: number,
+    layout: PageLayout,
+    allocate: Allocate,
+  ) {
     super(space, tree, count, levels);
+    this.#allocate = allocate;
     this.#layout = layout;
   }
 
@@ -132,7 +142,7 @@ export class ScorePages extends CountedTree implements ScoreOrder {
   #put(block: Block, entry: Entry): Buffer {
     const spot = seek(this.#own(block), entry.key);
     assert(spot.data === undefined, 'an entry that is inserted is new');
-    return this.#write(block.separator, spliced(spot, this.#forPage(entry)));
+    return this.#write(block.separator, spliced(this.#allocate, spot, this.#forPage(entry)));
   }
 
   /** Writes what its page does not hold. */
@@ -146,7 +156,7 @@ export class ScorePages extends CountedTree implements ScoreOrder {
     const spot = seek(this.#own(block), key);
     assert(spot.data !== undefined, 'an entry that is removed is there');
     if (hasStandIn(key)) this.space.delete(Order.score + key);
-    return this.#write(block.separator, spliced(spot));
+    return this.#write(block.separator, spliced(this.#allocate, spot));
   }
 
   /** A block that has just been converted may be too large, although it has shrunk. */

@@ -21,6 +21,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import { ElementGathering } from '../collections/gathering.ts';
 import { allFieldsExpired } from '../collections/hash-fields.ts';
 import { IndexCache } from '../collections/index-cache.ts';
+import { PageWrites } from '../collections/page-writes.ts';
 import { collectionIdOf, nextExpiryOf } from '../collections/payload.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { momentAdded } from './due-slots.ts';
@@ -114,6 +115,7 @@ export class Keyspace {
   metExpiry_ms = 0;
   /** What commands have written wholesale since `bind`. It stays in memory until the operation commits, also behind a script's next call. */
   readonly written = new ElementGathering();
+  readonly pageWrites = new PageWrites();
 
   bind(transaction: Transaction): void {
     this.#transaction = transaction;
@@ -125,6 +127,7 @@ export class Keyspace {
     this.misses = 0;
     this.metExpiry_ms = 0;
     this.written.clear();
+    this.pageWrites.clear();
   }
 
   /** For a transaction that cannot write: this is what it would get for the key's metadata. */
