@@ -191,10 +191,12 @@ export const GREEDY_COMMANDS = LINES.trim()
 const TAG = '{huge}';
 const BATCH = 100;
 const ELEMENT_BYTES = 10_000;
+/** A string or document can be no longer. */
+const LONGEST_ELEMENTS = 3_000;
 const listOf = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at));
 const elementOf = (at: number): string => String(at).padEnd(ELEMENT_BYTES, '.');
 
-/** Each collection, the string and the keys have about `bytes`. Returns what makes the words of a line a command. */
+/** Each collection and the keys have about `bytes`. Returns what makes the words of a line a command. */
 export async function loadHugeKeys(client: RespConnection, bytes: number): Promise<(words: string[]) => string[]> {
   const send = async (...words: readonly (string | number)[]): Promise<RespValue> => {
     const reply = await client.send(...words.map(String));
@@ -208,7 +210,7 @@ export async function loadHugeKeys(client: RespConnection, bytes: number): Promi
   for (let first = 0; first < count; first += BATCH) {
     const elements = listOf(BATCH, (at) => elementOf(first + at));
     await Promise.all([
-      send('APPEND', `${TAG}string`, elements.join('')),
+      first < LONGEST_ELEMENTS && send('APPEND', `${TAG}string`, elements.join('')),
       send('RPUSH', `${TAG}list`, ...elements),
       send('RPUSH', `${TAG}numbers`, ...listOf(100 * BATCH, (at) => (at % 2 === 0 ? 1 : first * 100 + at))),
       send('SADD', `${TAG}set`, ...elements),
@@ -220,7 +222,7 @@ export async function loadHugeKeys(client: RespConnection, bytes: number): Promi
       ...elements.map((element, at) =>
         send('HSET', `document:${at % 2 === 0 ? TAG : ''}${element}`, 'text', element, 'tag', first + at),
       ),
-      first < 3_000 && send('JSON.ARRAPPEND', `${TAG}json`, '$', ...elements.map((element) => `"${element}"`)),
+      first < LONGEST_ELEMENTS && send('JSON.ARRAPPEND', `${TAG}json`, '$', ...elements.map((element) => `"${element}"`)),
     ]);
   }
   const megabyte = 'x'.repeat(1e6);

@@ -155,6 +155,8 @@ test('MRESTORE checks the right to each key, and writes all keys or none', async
   expect(await after('{b}2', '0', good)).toMatch(/^-CROSSSLOT/);
   await target.last('ACL SETUSER importer on >secret +@all ~{a}1|AUTH importer secret');
   expect(await after('{a}2', '0', good)).toMatch(/^-NOPERM/);
+  await target.line('ACL SETUSER importer -restore');
+  await expect.poll(() => after('{a}1', '-1', good)).toMatch(/^-NOPERM/);
   expect([await target.line('EXISTS {a}1'), await target.line('DBSIZE')]).toEqual([0, 0]);
 });
 

@@ -47,6 +47,10 @@ export class Permissions {
         else allowed.delete(command);
       }
     }
+    for (const command of allowed) {
+      const other = command.spec.doesWorkOf;
+      if (other !== undefined && !allowed.values().some(({ fullName }) => fullName === other)) allowed.delete(command);
+    }
     const keys = user.keys.map((key) => ({ ...key, pattern: asBytes(key.pattern) }));
     return new Permissions(allowed, allKeys ? null : keys, allChannels ? null : user.channels.map(asBytes));
   }

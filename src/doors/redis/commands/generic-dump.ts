@@ -270,8 +270,9 @@ export const mrestore = {
   // A transaction or script would bring it to a leader of 0.6.
   flags: ['write', 'denyoom', 'noscript', 'no_multi'],
   categories: ['keyspace', 'dangerous'],
+  doesWorkOf: 'restore',
   keys: [allKeys(1, 3, 'OW', 'update')],
-  note: 'Only in Folkmoot, for imports. `MRESTORE key unix-time-milliseconds dump ...` is RESTORE with REPLACE and ABSTTL for each key.',
+  note: 'Only in Folkmoot, for imports. `MRESTORE key unix-time-milliseconds dump ...` is RESTORE with REPLACE and ABSTTL for each key, and needs the right to RESTORE too.',
   startsIf: (connection: ClientConnection): boolean => versionObstacleOf(connection) !== null,
   start(connection: ClientConnection): void {
     throw replyError(`ERR ${versionObstacleOf(connection)}`);

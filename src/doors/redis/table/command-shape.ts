@@ -108,6 +108,8 @@ export interface CommandShape<Connection> {
   readonly isScript?: boolean;
   /** It names no keys, and checks itself that `context.user` may have those that it finds. */
   readonly checksRights?: boolean;
+  /** It does the work of this other command, so a user who may not run that may not run it either. */
+  readonly doesWorkOf?: string;
   /** Whether this request waits when `run` sets `context.wait`. */
   readonly mayBlock?: (request: Request) => boolean;
   /** Which arguments are channels, from the second on: for whoever checks what a user may listen to. */
