@@ -8,6 +8,7 @@ import { PartCache } from './part-cache.ts';
 import { rangeOfForm } from './plan.ts';
 import type { Field } from './schema.ts';
 import { FIELD_BYTES, fieldStart, isExactText, type TermRange } from './terms.ts';
+import { formOf } from './vocabulary.ts';
 import { detached } from './words.ts';
 
 const WORD_BYTES = 32;
@@ -18,7 +19,7 @@ interface Fitting {
 }
 
 export class FuzzyTerms extends PartCache<Fitting> {
-  /** Undefined when one piece cannot find them all, or their terms do not tell the words. */
+  /** Undefined when one piece cannot find them all, or their terms are not their forms in a vocabulary. */
   static wordsOf(
     transaction: Transaction,
     part: IndexPart,
@@ -35,7 +36,7 @@ export class FuzzyTerms extends PartCache<Fitting> {
     const visit = (_ref: string, term: string): number => found.push(detached(term.slice(FIELD_BYTES, -1)));
     const next = walkEntries(transaction, part, range, '', allowance, visit, 'first');
     spent.spend(allowance.used);
-    const words = next === undefined && found.every(isExactText) ? found : undefined;
+    const words = next === undefined && found.map(formOf).every(isExactText) ? found : undefined;
     cache?.keep(name, () => ({
       words,
       bytes: found.reduce((sum, word) => sum + WORD_BYTES + word.length, WORD_BYTES),

@@ -155,6 +155,14 @@ test('a fuzzy word passes over the words whose next letter cannot fit', async ()
   expect(compared.mock.calls.length).toBeLessThan(150);
 });
 
+test('a fuzzy word finds a word with a byte that vocabularies escape', async () => {
+  await client.line('FT.CREATE i SCHEMA t TEXT');
+  for (const byte of [0, 1, 2, 3]) {
+    await client.call('HSET', 'odd', 't', `hel\\${String.fromCharCode(byte)}lo`);
+    expect(await search('%hello%'), `byte ${byte}`).toEqual([1, 'odd']);
+  }
+});
+
 test('a vector search reads few texts, even the first, and a search for words no vectors', async () => {
   await client.line('FT.CREATE i SCHEMA t TEXT v VECTOR HNSW 6 TYPE FLOAT32 DIM 256 DISTANCE_METRIC L2');
   await fill(300, "'v', string.rep(struct.pack('<f', i), 256), 't', string.rep('.', 16000) .. 'word'");
