@@ -15,6 +15,9 @@ export const GATHERED_BYTES_MAX = Math.min(share_bytes('request'), Math.floor(HE
 /** An answer that holds less between two turns never waits for room. */
 export const LONG_BYTES = threshold('answers.longBytes', 64 * 1_024);
 
+/** Nor is a small one refused for what others hold. */
+const REFUSED_BYTES_MIN = 64 * 1_024;
+
 export interface GatheringLimit {
   readonly bytes_max: number;
   /** In the door's own terms, and with the cure. */
@@ -68,6 +71,7 @@ export class AnswerShare {
 
   /** For one that cannot begin anew. It may be larger than the share by itself. */
   refuses({ bytes }: LastingGathering): boolean {
+    if (bytes < REFUSED_BYTES_MIN) return false;
     return this.used_bytes > this.limit_bytes && this.used_bytes - bytes > this.limit_bytes / 2;
   }
 
@@ -92,22 +96,27 @@ export class AnswerShare {
     return this.#leader !== gathering && this.#othersBytes <= this.limit_bytes / 4;
   }
 
+  leads(gathering: LastingGathering): boolean {
+    return this.#leader === gathering;
+  }
+
   /** For one that was not admitted. It holds nothing until `again` is called, and has to be closed after that. */
   giveWay(gathering: LastingGathering, again: () => void): void {
     assert(this.#leader !== undefined && this.#leader !== gathering, "the leader's end wakes those who wait");
     gathering.clear();
+    gathering.hasTakenRoom = true;
     this.#waiting.push({ gathering, again });
   }
 
-  /** The next in line gets the lead. Where a long answer has made room, one more tries again. */
-  closed(gathering: LastingGathering, freed_bytes: number): void {
+  /** The next in line gets the lead. Where one that has had room, or waited for it, leaves some, one more tries again. */
+  closed(gathering: LastingGathering): void {
     if (this.#leader === undefined) return;
     if (this.#leader === gathering) {
       const next = this.#waiting.shift();
       this.#leader = next?.gathering;
       next?.again();
     }
-    if (freed_bytes >= LONG_BYTES.value && this.#othersBytes <= this.limit_bytes / 4) this.#waiting.shift()?.again();
+    if (gathering.hasTakenRoom && this.#othersBytes <= this.limit_bytes / 4) this.#waiting.shift()?.again();
   }
 }
 
@@ -115,8 +124,12 @@ export const answerShare = new AnswerShare(Math.min(share_bytes('answers'), Math
 
 /** An answer that grows over several turns of the event loop. Its owner has to close it. */
 export class LastingGathering extends Gathering {
+  /** Its end may let another one go on. */
+  hasTakenRoom = false;
+
   override add(bytes: number): void {
     answerShare.used_bytes += bytes;
+    if (this.bytes + bytes >= LONG_BYTES.value) this.hasTakenRoom = true;
     super.add(bytes);
   }
 
@@ -127,8 +140,8 @@ export class LastingGathering extends Gathering {
 
   /** It may be used again afterwards. */
   close(): void {
-    const { bytes } = this;
     this.clear();
-    answerShare.closed(this, bytes);
+    answerShare.closed(this);
+    this.hasTakenRoom = false;
   }
 }

@@ -86,6 +86,8 @@ export class SelectExecution implements PageOwner {
   /** How many rows the last read for groups has asked for. */
   #gathered = 0;
   #aheadBytes = 0;
+  /** It has kept little of its pieces, as a long aggregate does. That is not given up for what it reads ahead, and needs no lead. */
+  #isLight = false;
   /** It has been answered, or given up. */
   #isOver = false;
 
@@ -175,7 +177,9 @@ export class SelectExecution implements PageOwner {
   #readOn(next: PagePosition): void {
     const { gathering, isLong } = this.#carried;
     const goOn = (): void => this.#nextTurn(() => this.#read(next));
-    if (gathering.bytes < LONG_BYTES.value) goOn();
+    this.#isLight = gathering.bytes < LONG_BYTES.value;
+    if (gathering.bytes === 0 && answerShare.leads(gathering)) gathering.close();
+    if (this.#isLight) goOn();
     else if (!isLong) this.#awaitConnection(goOn);
     else if (this.#hasRoom()) goOn();
   }
@@ -205,7 +209,7 @@ export class SelectExecution implements PageOwner {
   readsAhead(bytes: number): void {
     if (this.#isOver) return;
     this.#countAhead(bytes);
-    if (this.#carried.gathering.bytes >= LONG_BYTES.value) this.#hasRoom();
+    if (!this.#isLight && this.#carried.gathering.bytes >= LONG_BYTES.value) this.#hasRoom();
   }
 
   /** What is read ahead has bounds of its own, and is no reason for a refusal. */
