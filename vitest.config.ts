@@ -7,9 +7,11 @@ import { DEADLINE_MS } from './test/support/deadline.ts';
 
 const END_TO_END = END_TO_END_FOLDERS.map((folder) => `test/${folder}/*.test.ts`);
 
-/** They put something in the place of a module or of the timers, which have to be theirs alone then. */
+/** They put something in the place of a module or of the timers, or measure the heap, which have to be theirs alone then. */
 const ALONE = [
   'src/cli/demo/watchdog.test.ts',
+  'src/doors/**/kept-memory.test.ts',
+  'src/doors/common/door-cache.test.ts',
   'src/node/system/metronome.test.ts',
   'src/node/node-drain.test.ts',
   'src/node/open-store.test.ts',

@@ -28,7 +28,7 @@ export const SHARES = {
   /** Requests and replies of all connections (doors/common/client-memory.ts). */
   clients: 1 / 4,
   /** Sketches of the vectors that the node leads. */
-  vectors: 1 / 6,
+  vectors: 9 / 64,
   /** Indexes and filters of the store's files. */
   fileIndexes: 1 / 8,
   /** Writes of all tablets that the store does not have yet. */
@@ -39,6 +39,8 @@ export const SHARES = {
   readCache: 1 / 32,
   /** Matches that searches keep between their pieces, and their caches. */
   searches: 1 / 32,
+  /** Plans, compiled scripts, tracked keys and all else that doors remember for their clients (doors/common/cache-share.ts). */
+  doorCaches: 1 / 32,
   /** Log entries for replicas that lag. */
   keptLog: 1 / 128,
   /** The replies of forwarded writes, for nodes that have lost them. */
@@ -53,6 +55,9 @@ const PORTIONS = {
   request: { part: 1 / 6, of: 'clients' },
   /** The answer to one CQL query, which is copied more often than a reply. */
   cqlAnswer: { part: 1 / 8, of: 'clients' },
+  /** The prepared SQL statements of all sessions, and of one. */
+  sqlStatements: { part: 1 / 8, of: 'clients' },
+  sessionStatements: { part: 1 / 32, of: 'clients' },
   /** One argument of a Redis command. */
   argument: { part: 1 / 16, of: 'clients' },
   /** The unfinished writes to one tablet. */
@@ -61,6 +66,10 @@ const PORTIONS = {
   cqlOutput: { part: 1 / 32, of: 'clients' },
   /** The buffer that a busy link to another node keeps. */
   peerOutput: { part: 1 / 64, of: 'clients' },
+  /** One prepared CQL statement. */
+  cqlStatement: { part: 1 / 64, of: 'doorCaches' },
+  /** What the doors' caches keep under any pressure: a statement has to last from its PREPARE to its EXECUTE, and a mark from WATCH to EXEC. */
+  doorCachesKept: { part: 1 / 128, of: 'doorCaches' },
   tabletUnflushed: { part: 1 / 32, of: 'unflushed' },
   aggregation: { part: 1 / 16, of: 'answers' },
 } as const satisfies Record<string, { part: number; of: Share }>;

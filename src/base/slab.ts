@@ -1,5 +1,5 @@
 /**
- * Small buffers that are kept for long, cut from blocks of their own. A slice of Node's shared pool keeps alive all 8 KB of it, which
+ * Small buffers that are kept for long, cut from blocks of their own. A slice of Node's shared pool keeps alive all 64 KiB of it, which
  * is mostly garbage of other work; slices of one slab live about equally long, so what is counted is what is held.
  */
 import { copyBytes } from './copy-bytes.ts';
@@ -53,4 +53,18 @@ export function unpooled(bytes: Buffer): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);
   return copy;
+}
+
+/**
+ * Runs `make`, which must not be asynchronous, so that each buffer that it makes has memory of its own. That is for a tree of objects that
+ * is kept as a whole. Node reads the pool's size at each allocation, and a program that embeds the node never sees the change.
+ */
+export function withoutPool<Made>(make: () => Made): Made {
+  const { poolSize } = Buffer;
+  Buffer.poolSize = 0;
+  try {
+    return make();
+  } finally {
+    Buffer.poolSize = poolSize;
+  }
 }

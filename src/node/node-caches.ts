@@ -1,4 +1,5 @@
 /** The caches of a real node, as cache-sizes.ts sees them. */
+
 import { getHeapStatistics } from 'node:v8';
 import type { Clock } from '../base/clock.ts';
 import { share_bytes } from '../base/memory-shares.ts';
@@ -6,6 +7,7 @@ import { OPTIONS } from '../base/options.ts';
 import { sharedMemoryLevels } from '../base/process-memory.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { CacheBudget } from '../doors/common/cache-budget.ts';
+import { doorCacheMemory } from '../doors/common/cache-share.ts';
 import { vectorMemory } from '../doors/common/vectors/vector-cache.ts';
 import { searchMemory } from '../doors/redis/search/part-cache.ts';
 import { CacheSizes, type SizedCache } from './cache-sizes.ts';
@@ -27,6 +29,7 @@ export function makeMemoryBudget(clock: Clock, options: NodeOptions, cluster: Cl
   const caches = [
     ...(options.isReadCacheFixed === false ? [readCache(options.readCache_bytes, cluster)] : []),
     sized(searchMemory, share_bytes('searches')),
+    doorCaches(),
     sized(vectorMemory, share_bytes('vectors')),
   ];
   return new MemoryBudget(clock, memory, new CacheSizes(clock, around, caches));
@@ -39,6 +42,18 @@ function readCache(bytes: number, cluster: Cluster): SizedCache {
     bytes_max: Math.min(OPTIONS['read-cache-bytes'].max, heapAllows_bytes),
     held_bytes: () => cluster.host?.readCache.heldBytes ?? 0,
     limitTo: (limit_bytes) => cluster.host?.readCache.limitTo(limit_bytes),
+  };
+}
+
+/** Without the part that they keep under any pressure. */
+export function doorCaches(): SizedCache {
+  const kept_bytes = share_bytes('doorCachesKept');
+  const bytes = share_bytes('doorCaches') - kept_bytes;
+  return {
+    share_bytes: bytes,
+    bytes_max: bytes,
+    held_bytes: () => Math.max(0, doorCacheMemory.used_bytes - kept_bytes),
+    limitTo: (limit_bytes) => doorCacheMemory.limitTo(kept_bytes + limit_bytes),
   };
 }
 

@@ -32,3 +32,13 @@ test('a section is what is stored, in its order, and is scanned only after a cha
       expect(record === before.get(key)).toBe(String(record) === String(before.get(key)));
   }
 });
+
+test('a record keeps no memory alive but its own', () => {
+  const stored = new LeaderTransaction(new Overlay(new MemoryStore()), { wall_ms: () => 0 });
+  stored.begin();
+  const records = new TransactionRecords(stored, 'section');
+  records.put('script', 'x'.repeat(100));
+  records.commit();
+  const { entries } = loadSection(stored, 'section', undefined);
+  expect(entries.map(({ bytes }) => bytes.buffer.byteLength)).toEqual([102]);
+});

@@ -1,4 +1,5 @@
 /** A section of the catalog in a node's memory, and how it follows the stored one. Records of the same bytes stay the same objects. */
+import { withoutPool } from '../../base/slab.ts';
 import type { ByteKey } from '../../storage/ordered-store.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { readChangedKeys, readRecord, readVersion, scanRecords, toByteKey } from './catalog-store.ts';
@@ -51,5 +52,6 @@ function readSome(transaction: Transaction, name: string, known: readonly Entry[
 
 function entryOf(key: string, value: Buffer, before: Entry | undefined): Entry {
   if (before?.bytes.equals(value)) return before;
-  return { key, place: toByteKey(key), bytes: Buffer.from(value), record: JSON.parse(value.toString('utf8')) };
+  const bytes = withoutPool(() => Buffer.from(value));
+  return { key, place: toByteKey(key), bytes, record: JSON.parse(value.toString('utf8')) };
 }

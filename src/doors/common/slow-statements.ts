@@ -1,5 +1,7 @@
 /** Logs the statements of a door that took long, and keeps the last ones for the console. */
+
 import type { Clock } from '../../base/clock.ts';
+import { keptText } from '../../base/kept-text.ts';
 import type { Logger } from '../../base/log.ts';
 import type { SlowEntry } from './door-activity.ts';
 
@@ -39,7 +41,8 @@ export class SlowStatements {
 
   /** `text` is without values. */
   add(text: string, user: string, client: string, took_ms: number): void {
-    if (this.recent.push({ at_ms: this.#clock.wall_ms(), took_ms, text, client }) > RECENT_MAX) this.recent.shift();
+    const entry = { at_ms: this.#clock.wall_ms(), took_ms, text: keptText(text), client };
+    if (this.recent.push(entry) > RECENT_MAX) this.recent.shift();
     this.#log.info({ took_ms: Math.round(took_ms), user, from: client, statement: text }, this.#message);
   }
 }

@@ -148,7 +148,7 @@ export class RunCache {
   }
 }
 
-/** The store's values are slices of Node's buffer pool, each of which keeps 8 KB of other work alive. */
+/** The store's values are slices of Node's buffer pool, each of which keeps 64 KiB of other work alive. */
 function ownCopies(values: readonly Buffer[]): Buffer[] {
   const block = Buffer.allocUnsafeSlow(values.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
