@@ -10,6 +10,7 @@
 export interface ParsedStatement {
   readonly statement: Statement;
   readonly markers: readonly (string | undefined)[];
+  readonly tokenCount: number;
 }
 
 export interface QualifiedName {

@@ -30,7 +30,7 @@ export function parse(text: string, constants?: Map<number, Constant>): ParsedSt
     (input) => {
       const statement = parseStatement(input);
       while (input.accept(';'));
-      return { statement, markers: input.markers };
+      return { statement, markers: input.markers, tokenCount: input.index };
     },
     constants,
   );

@@ -37,6 +37,7 @@ import { decryptState, encryptingStates, maskingConditions } from './masking/mas
 import { TableMasks } from './masking/table-masks.ts';
 import { type ModificationPlan, type PlannedMutation, planModification } from './modification.ts';
 import type { PageSource } from './page-source.ts';
+import { planBytes } from './plan-bytes.ts';
 import { PrepareContext } from './prepare-context.ts';
 import { requestStamp } from './request-stamp.ts';
 import { ResultWriter } from './result-writer.ts';
@@ -139,7 +140,7 @@ export class Engine implements StatementEngine {
 
   #prepare(text: string, keyspace: string | null, shape: Shape | undefined): Planned {
     const constants = new Map<number, Constant>();
-    const { statement, markers } = parse(text, shape && constants);
+    const { statement, markers, tokenCount } = parse(text, shape && constants);
     if (statement.kind === 'createView' && markers.length > 0)
       throw invalidRequest('Bind variables are not allowed in CREATE MATERIALIZED VIEW statements');
     const slots = shape && new LiteralSlots(shape, constants, markers.length);
@@ -150,6 +151,15 @@ export class Engine implements StatementEngine {
       variables: context.variables(),
       partitionKey: partitionMarkers(plan),
       result: plan.kind === 'select' ? plan.select.selection.columns : null,
+      kept_bytes: planBytes({
+        text,
+        tokenCount: tokenCount - markers.length,
+        masks: plan.kind === 'select' ? plan.masked?.masks : undefined,
+        slotCount: shape?.literals.length ?? 0,
+        selects: plan.kind === 'select' ? [plan.select, ...(plan.masked ? [plan.masked.select] : [])] : [],
+        modifications: modificationsOf(plan),
+        syntax: statement,
+      }),
       syntax: statement,
       called: [...context.called],
       needsSandbox: context.called.size > 0 || masksCallFunctions(plan),
@@ -457,8 +467,11 @@ function planSelect(statement: Select, context: PrepareContext): Plan {
 
 function masksCallFunctions(plan: Plan): boolean {
   if (plan.kind === 'select') return plan.masked?.callsFunctions === true;
-  const writes = plan.kind === 'batch' ? plan.modifications : plan.kind === 'modification' ? [plan.modification] : [];
-  return writes.some(({ conditions }) => conditions?.masks?.callsFunctions);
+  return modificationsOf(plan).some(({ conditions }) => conditions?.masks?.callsFunctions);
+}
+
+function modificationsOf(plan: Plan): readonly ModificationPlan[] {
+  return plan.kind === 'batch' ? plan.modifications : plan.kind === 'modification' ? [plan.modification] : [];
 }
 
 function checkBatch({ using, type, statements }: Batch): void {

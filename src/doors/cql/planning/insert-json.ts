@@ -38,8 +38,8 @@ class FieldValue extends Evaluable {
 class JsonObject {
   readonly #text: Evaluable;
   readonly #names: ReadonlySet<string>;
-  #at: Evaluation | null = null;
-  #fields: ReadonlyMap<string, JsonValue> = new Map();
+  /** Weak, since the plan outlives the request. */
+  readonly #fields = new WeakMap<Evaluation, ReadonlyMap<string, JsonValue>>();
 
   constructor(text: Evaluable, names: ReadonlySet<string>) {
     this.#text = text;
@@ -47,15 +47,15 @@ class JsonObject {
   }
 
   fields(at: Evaluation): ReadonlyMap<string, JsonValue> {
-    if (this.#at === at) return this.#fields;
+    const known = this.#fields.get(at);
+    if (known !== undefined) return known;
     const text = this.#text.evaluate(at);
     if (text === null || text === UNSET) throw invalidRequest('Got null for INSERT JSON values');
     const fields = parsed(text);
     for (const name of fields.keys()) {
       if (!this.#names.has(name)) throw invalidRequest(`JSON values map contains unrecognized column: ${name}`);
     }
-    this.#at = at;
-    this.#fields = fields;
+    this.#fields.set(at, fields);
     return fields;
   }
 }

@@ -11,7 +11,9 @@
  * With 7: the picks of a read.
  */
 
+import { unpooled } from '../../../base/slab.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { DoorCache } from '../../common/door-cache.ts';
 import type { Column, Index, Table } from '../schema/model.ts';
 import { SIMILARITIES } from '../types/similarity.ts';
 import { CodecError, CommandReader, CommandWriter } from './byte-codec.ts';
@@ -311,14 +313,17 @@ function putProjection(projection: Projection): void {
       own.u16(columnNumber(column));
       own.u8(WHATS.indexOf(what));
     }
-    projection.encoded = own.take();
+    projection.encoded = unpooled(own.take());
   }
   writer.raw(projection.encoded);
 }
 
 /** Projections are made once for each table and form of query. */
-const projections = new WeakMap<Table, Map<string, Projection>>();
+const projections = new WeakMap<Table, DoorCache<string, Projection>>();
 const PROJECTIONS_MAX = threshold('cql.codec.projections', 1_000);
+/** A projection, and each of its items. */
+const PROJECTION_BYTES = 400;
+const ITEM_BYTES = 120;
 
 function takeProjection(reader: CommandReader, table: Table): Projection {
   const start = reader.at;
@@ -327,7 +332,7 @@ function takeProjection(reader: CommandReader, table: Table): Projection {
   const bytes = reader.since(start);
   let known = projections.get(table);
   if (known === undefined) {
-    known = new Map();
+    known = new DoorCache({ entries_max: PROJECTIONS_MAX.value });
     projections.set(table, known);
   }
   const name = bytes.latin1Slice();
@@ -337,8 +342,7 @@ function takeProjection(reader: CommandReader, table: Table): Projection {
   const wanted: Wanted[] = [];
   for (let i = 0; i < count; i += 1) wanted.push({ column: takeColumn(items, table), what: pick(WHATS, items.u8()) });
   const projection = new Projection(wanted);
-  if (known.size >= PROJECTIONS_MAX.value) known.clear();
-  known.set(name, projection);
+  known.set(name, projection, PROJECTION_BYTES + count * ITEM_BYTES);
   return projection;
 }
 

@@ -4,9 +4,11 @@
  *
  * The range begins as a filter, and earns the right to collect entries by refusing rows. One that many rows pass collects nothing.
  */
+
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
+import { DoorCache } from '../../common/door-cache.ts';
 import type { Index, Table } from '../schema/model.ts';
 import type { IndexCondition } from './index-conditions.ts';
 import { entriesWithin, rowOfEntry } from './index-entries.ts';
@@ -24,11 +26,11 @@ const WIDTHS_MAX = 256;
 type Width = 'narrow' | 'wide';
 
 /** What recent pieces have found out, which spares the next ones the trial. A wrong width costs time, and changes no result. */
-const widthsByIndex = new WeakMap<Index, Map<string, Width>>();
+const widthsByIndex = new WeakMap<Index, DoorCache<string, Width>>();
 
 export class IndexRange {
   readonly condition: IndexCondition;
-  readonly #widths: Map<string, Width>;
+  readonly #widths: DoorCache<string, Width>;
   readonly #name: string;
   readonly #rows: ByteKey[] = [];
   /** The entries that have not been collected. */
@@ -42,7 +44,7 @@ export class IndexRange {
     this.condition = condition;
     [this.#lo, this.#hi] = entriesWithin(condition.index, condition.predicates, slotFirst);
     this.#name = this.#lo + this.#hi;
-    this.#widths = widthsByIndex.get(condition.index) ?? new Map();
+    this.#widths = widthsByIndex.get(condition.index) ?? new DoorCache({ entries_max: WIDTHS_MAX });
     widthsByIndex.set(condition.index, this.#widths);
     if (!isResumed) this.#widths.delete(this.#name);
   }
@@ -76,10 +78,7 @@ export class IndexRange {
     });
     this.#lo = rest;
     const isWhole = rest === this.#hi;
-    if (isWhole || count === ENTRIES_MAX.value) {
-      if (this.#widths.size >= WIDTHS_MAX) this.#widths.clear();
-      this.#widths.set(this.#name, isWhole ? 'narrow' : 'wide');
-    }
+    if (isWhole || count === ENTRIES_MAX.value) this.#widths.set(this.#name, isWhole ? 'narrow' : 'wide', 0);
     return isWhole ? rows : undefined;
   }
 }

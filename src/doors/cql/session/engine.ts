@@ -21,6 +21,8 @@ export interface Statement {
   readonly partitionKey: readonly number[];
   /** Null for statements without rows, and for those whose columns are known only with the values. */
   readonly result: readonly ColumnSpec[] | null;
+  /** About what it keeps in memory, with its tree and its plan. */
+  readonly kept_bytes: number;
 }
 
 export interface PreparedStatement extends Statement {

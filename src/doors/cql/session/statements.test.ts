@@ -10,6 +10,7 @@ const engine = {
     variables: [],
     partitionKey: [],
     result: null,
+    kept_bytes: 32 * text.length,
   }),
 } as unknown as StatementEngine;
 
@@ -31,15 +32,18 @@ it('is bounded by what they take, and the newest are there', () => {
   }
 });
 
-it('counts the slots of a shared plan', () => {
-  const prepareLike = vi.fn((model: Statement) => model);
-  const statements = new PreparedStatements({ ...engine, prepareLike });
-  // The plan of each takes nearly two megabytes.
-  const listing = (i: number): string => `SELECT v FROM t WHERE p IN (${'1,'.repeat(4_000 + i)}1)`;
-  for (let i = 0; i < 100; i += 1) statements.ofText(listing(i), null);
-  for (let i = 99; i >= 0; i -= 1) statements.ofText(listing(i), null);
-  expect(prepareLike.mock.calls.length).toBeGreaterThan(10);
-  expect(prepareLike.mock.calls.length).toBeLessThan(40);
+it('keeps a statement but not its plan when the schema changes', () => {
+  const prepare = vi.fn(engine.prepare);
+  const changing = { ...engine, prepare };
+  const statements = new PreparedStatements(changing);
+  const id = statements.prepare('SELECT 1', null).id.latin1Slice();
+  statements.find(id);
+  changing.version += 1;
+  statements.ofText('SELECT 2', null);
+  expect([...statements.prepared()].map(({ text }) => text)).toEqual(['SELECT 1']);
+  expect(statements.find(id)?.text).toBe('SELECT 1');
+  statements.find(id);
+  expect(prepare.mock.calls.map(([text]) => text)).toEqual(['SELECT 1', 'SELECT 2', 'SELECT 1']);
 });
 
 it('has no place for one that would take all of it', () => {

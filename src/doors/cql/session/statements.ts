@@ -1,42 +1,46 @@
-/**
- * Prepared statements of a door, by id. When there are too many, or they take too much memory, the oldest go that were not used since the last time
- * when some went; a client whose statement is gone prepares it again.
- */
+/** Prepared statements of a door, by id. They are a cache: a client whose statement is gone prepares it again. */
+
 import { createHash } from 'node:crypto';
+import { share_bytes } from '../../../base/memory-shares.ts';
+import { withoutPool } from '../../../base/slab.ts';
+import { DoorCache } from '../../common/door-cache.ts';
 import { invalidRequest } from '../errors.ts';
 import { shapeOf } from '../language/shape.ts';
 import type { PreparedStatement, Statement, StatementEngine } from './engine.ts';
 import { metadataId } from './metadata-id.ts';
 
-const STATEMENTS_MAX = 10_000;
-/** What the statements of one map may take, by the estimate below. */
-const STATEMENTS_BYTES_MAX = 64 * 1_024 * 1_024;
-/** A statement with its tree and its plan, measured with batches of literals: beside some objects, so much for each character. */
-const BYTES_PER_CHARACTER = 32;
-const BYTES_PER_STATEMENT = 2_000;
-/** What a literal takes beside its characters, with its slot in a shared plan. */
-const BYTES_PER_SLOT = 400;
+/** Of each of the two maps. */
+export const STATEMENTS_LIMITS = { entries_max: 10_000, bytes_max: 64 * 1_024 * 1_024 } as const;
+const STATEMENT_BYTES_MAX = Math.min(STATEMENTS_LIMITS.bytes_max, share_bytes('cqlStatement'));
+/** Planning a longer text may itself take too much, so it is judged by what a batch of literals takes for each character. */
+const USUAL_CHARACTER_BYTES = 32;
+const PLANNED_CHARS_MAX = STATEMENTS_LIMITS.bytes_max / USUAL_CHARACTER_BYTES;
+/** A `Known` with its two ids. */
+const KNOWN_BYTES = 500;
 
 /** Longer texts have their values in them, and are not sent twice. */
 const REPEATED_CHARS_MAX = 1_000;
 /** Longer texts are batches, whose shapes seldom repeat. */
 const SHAPED_CHARS_MAX = 10_000;
 
-interface Entry<Kept extends Statement> {
-  readonly statement: Kept;
+interface Known {
+  readonly id: Buffer;
+  readonly text: string;
   readonly keyspace: string | null;
-  readonly version: number;
+  readonly resultId: Buffer;
   /** Some clients may have been told of other columns when they prepared it. */
   readonly hasOtherColumns: boolean;
-  readonly bytes: number;
-  isUsed: boolean;
+  /** Undefined from a change of the schema until its next use. */
+  statement: PreparedStatement | undefined;
 }
 
 export class PreparedStatements {
   readonly #engine: StatementEngine;
-  readonly #byId = new BoundedStatements<PreparedStatement>();
+  readonly #byId = new DoorCache<string, Known>(STATEMENTS_LIMITS);
   /** Those of QUERY messages, by their texts and by their shapes. */
-  readonly #byText = new BoundedStatements<Statement>();
+  readonly #byText = new DoorCache<string, Statement>(STATEMENTS_LIMITS);
+  /** Of the engine, when it made the plans that are kept. */
+  #version: number | undefined;
 
   constructor(engine: StatementEngine) {
     this.#engine = engine;
@@ -48,36 +52,31 @@ export class PreparedStatements {
 
   /** Those that can be executed by their ids. */
   *prepared(): Iterable<{ readonly id: Buffer; readonly keyspace: string | undefined; readonly text: string }> {
-    for (const { statement, keyspace } of this.#byId.values()) {
-      yield { id: statement.id, keyspace: keyspace ?? undefined, text: statement.text };
-    }
+    for (const [, { id, keyspace, text }] of this.#byId.entries()) yield { id, keyspace: keyspace ?? undefined, text };
   }
 
   /** Throws CqlError. */
   prepare(text: string, keyspace: string | null): PreparedStatement {
-    const bytes = bytesOf(text);
-    if (bytes > STATEMENTS_BYTES_MAX) {
-      const mebibytes = STATEMENTS_BYTES_MAX / 1_024 / 1_024;
-      throw invalidRequest(
-        `Prepared statement of size ${bytes} bytes is larger than allowed maximum of ${mebibytes} MB: ${text.slice(0, 200)}...`,
-      );
-    }
-    const statement = { ...this.#engine.prepare(text, keyspace), id: statementId(keyspace, text) };
-    const key = statement.id.latin1Slice();
-    const known = this.#byId.get(key);
-    const hasOtherColumns =
-      known !== undefined &&
-      (known.hasOtherColumns || !metadataId(known.statement.result).equals(metadataId(statement.result)));
-    this.#byId.set(key, { statement, keyspace, version: this.#engine.version, hasOtherColumns, bytes, isUsed: true });
+    this.#dropOutdated();
+    if (text.length > PLANNED_CHARS_MAX) refuseIfLarge(text, text.length * USUAL_CHARACTER_BYTES);
+    const planned = withoutPool(() => this.#engine.prepare(text, keyspace));
+    refuseIfLarge(text, planned.kept_bytes);
+    const id = statementId(keyspace, text);
+    const statement = { ...planned, id };
+    const key = id.latin1Slice();
+    const before = this.#byId.get(key);
+    const resultId = metadataId(statement.result);
+    const hasOtherColumns = before !== undefined && (before.hasOtherColumns || !before.resultId.equals(resultId));
+    const known = { id, text, keyspace, resultId, hasOtherColumns, statement };
+    this.#byId.set(key, known, KNOWN_BYTES + planned.kept_bytes);
     return statement;
   }
 
   /** `id`: one char a byte. Undefined: it is not known (any more). Throws CqlError when the schema does not allow it any more. */
   find(id: string): Statement | undefined {
-    const entry = this.#byId.get(id);
-    if (entry === undefined) return undefined;
-    if (entry.version === this.#engine.version) return entry.statement;
-    return this.prepare(entry.statement.text, entry.keyspace);
+    this.#dropOutdated();
+    const known = this.#byId.get(id);
+    return known && (known.statement ?? this.prepare(known.text, known.keyspace));
   }
 
   /** Whether the columns of its result are not those that everybody who has prepared it was told of. */
@@ -87,78 +86,51 @@ export class PreparedStatements {
 
   /** For a statement that is sent as text. Throws CqlError. */
   ofText(text: string, keyspace: string | null): Statement {
+    this.#dropOutdated();
     const textKey = text.length < REPEATED_CHARS_MAX ? keyOf('text', keyspace, text) : undefined;
-    const known = this.#current(textKey);
+    const known = this.#kept(textKey);
     if (known !== undefined) return known;
     const shape = text.length < SHAPED_CHARS_MAX ? shapeOf(text) : undefined;
     const shapeKey = shape && keyOf('shape', keyspace, shape.key);
-    const model = this.#current(shapeKey);
+    const model = this.#kept(shapeKey);
     const alike = shape && model && this.#engine.prepareLike(model, text, shape);
     if (alike !== undefined) return alike;
     const newShape = model === undefined ? shape : undefined;
-    const statement = this.#engine.prepare(text, keyspace, newShape);
-    const bytes = bytesOf(text) + (newShape?.literals.length ?? 0) * BYTES_PER_SLOT;
     const key = model === undefined ? (shapeKey ?? textKey) : textKey;
-    const { version } = this.#engine;
-    if (key !== undefined)
-      this.#byText.set(key, { statement, keyspace, version, hasOtherColumns: false, bytes, isUsed: true });
+    if (key === undefined) return this.#engine.prepare(text, keyspace, newShape);
+    const statement = withoutPool(() => this.#engine.prepare(text, keyspace, newShape));
+    if (statement.kept_bytes <= STATEMENT_BYTES_MAX) this.#byText.set(key, statement, statement.kept_bytes);
     return statement;
   }
 
-  #current(key: string | undefined): Statement | undefined {
-    const entry = key === undefined ? undefined : this.#byText.get(key);
-    return entry !== undefined && entry.version === this.#engine.version ? entry.statement : undefined;
+  #kept(key: string | undefined): Statement | undefined {
+    return key === undefined ? undefined : this.#byText.get(key);
+  }
+
+  /** A plan keeps the schema alive that it was made for, so each version would cost a schema that nothing counts. */
+  #dropOutdated(): void {
+    const { version } = this.#engine;
+    if (version === this.#version) return;
+    this.#version = version;
+    this.#byText.clear();
+    for (const [key, known] of this.#byId.entries()) {
+      known.statement = undefined;
+      this.#byId.lighten(key, KNOWN_BYTES + known.text.length);
+    }
   }
 }
 
-class BoundedStatements<Kept extends Statement> {
-  readonly #entries = new Map<string, Entry<Kept>>();
-  #bytes = 0;
-
-  get size(): number {
-    return this.#entries.size;
-  }
-
-  get(key: string): Entry<Kept> | undefined {
-    const entry = this.#entries.get(key);
-    if (entry !== undefined) entry.isUsed = true;
-    return entry;
-  }
-
-  values(): Iterable<Entry<Kept>> {
-    return this.#entries.values();
-  }
-
-  set(key: string, entry: Entry<Kept>): void {
-    this.#delete(key);
-    this.#add(key, entry);
-    for (const [oldest, each] of this.#entries) {
-      if (this.#entries.size <= STATEMENTS_MAX && this.#bytes <= STATEMENTS_BYTES_MAX) return;
-      this.#delete(oldest);
-      if (each.isUsed) this.#add(oldest, { ...each, isUsed: false });
-    }
-  }
-
-  #add(key: string, entry: Entry<Kept>): void {
-    this.#entries.set(key, entry);
-    this.#bytes += entry.bytes;
-  }
-
-  #delete(key: string): void {
-    const entry = this.#entries.get(key);
-    if (entry === undefined) return;
-    this.#entries.delete(key);
-    this.#bytes -= entry.bytes;
-  }
+function refuseIfLarge(text: string, bytes: number): void {
+  if (bytes <= STATEMENT_BYTES_MAX) return;
+  const mebibytes = Math.floor(STATEMENT_BYTES_MAX / 1_024 / 1_024);
+  throw invalidRequest(
+    `Prepared statement of size ${bytes} bytes is larger than allowed maximum of ${mebibytes} MB: ${text.slice(0, 200)}...`,
+  );
 }
 
 /** No text can pass for a shape, or for a text in another keyspace. */
 function keyOf(kind: 'text' | 'shape', keyspace: string | null, rest: string): string {
   return keyspace === null ? `${kind}:${rest}` : `${kind}${keyspace.length}:${keyspace}${rest}`;
-}
-
-function bytesOf(text: string): number {
-  return BYTES_PER_STATEMENT + text.length * BYTES_PER_CHARACTER;
 }
 
 /** The id of a statement. */
