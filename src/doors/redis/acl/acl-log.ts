@@ -1,5 +1,7 @@
 /** The last refusals on this node, for ACL LOG. Equal ones within a minute are counted together, as in Redis. */
+
 import type { Clock } from '../../../base/clock.ts';
+import { keptText } from '../../../base/kept-text.ts';
 
 export interface AclLogEntry {
   count: number;
@@ -39,7 +41,9 @@ export class AclLog {
     this.#entries = [];
   }
 
-  add(entry: Pick<AclLogEntry, 'reason' | 'context' | 'object' | 'username' | 'client'>): void {
+  add(given: Pick<AclLogEntry, 'reason' | 'context' | 'object' | 'username' | 'client'>): void {
+    const { object, username, client } = given;
+    const entry = { ...given, object: keptText(object), username: keptText(username), client: keptText(client) };
     const now_ms = Math.floor(this.#clock.wall_ms());
     const same = this.#entries.find(
       (other) =>

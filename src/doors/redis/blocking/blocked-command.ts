@@ -24,6 +24,9 @@ import { parseNotice, type WaitNotice } from './wait.ts';
 /** Timers know no longer delay: 24 days. */
 const DELAY_MS_MAX = 2_147_483_647;
 const NO_LEADER = -1;
+/** The command with its ticket, and the leader's queues for each argument that may be a key: all but the name and the timeout. */
+const BLOCKED_BYTES = 600;
+const KEY_BYTES = 450;
 
 export class BlockedCommand implements ReplyOwner, Sleeper {
   readonly command: Command;
@@ -62,6 +65,11 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
 
   get requester(): Requester {
     return this.#connection;
+  }
+
+  /** Beside its request, which counts with its reply. */
+  get keptBytes(): number {
+    return BLOCKED_BYTES + (this.request.count - 2) * KEY_BYTES + this.request.weight();
   }
 
   /** It has found nothing at least once. */

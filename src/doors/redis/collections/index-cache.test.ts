@@ -46,22 +46,17 @@ describe('trees of counted indexes', () => {
     expect(cache.open(SLOT, 'a', metadata(4))).not.toBe(tree);
   });
 
-  test('are forgotten when there are too many entries, those first that were not used for long', () => {
-    const cache = new IndexCache(100);
+  test('are forgotten when they take too much, also those that were filled by one read', () => {
+    const cache = new IndexCache(100_000);
     const open = (id: string): IndexTree => cache.open(SLOT, id, metadata(1));
-    const load = (id: string): void => {
-      const tree = open(id);
-      tree.head[0] = id;
-      tree.entries += 30;
-      expect(open(id)).toBe(tree);
-    };
-    load('a');
-    load('b');
-    // These two are more than half: they are the old ones now, of which one is used again.
-    expect(open('a').head[0]).toBe('a');
-    load('c');
-    expect(open('a').head[0]).toBe('a');
-    expect(open('c').head[0]).toBe('c');
-    expect(open('b').head[0]).toBeUndefined();
+    for (const id of ['a', 'b']) open(id).head = ['x'.repeat(20_000)];
+    const used = open('used');
+    for (let id = 0; id < 20; id += 1) {
+      open(`once ${id}`).head = Array.from({ length: 16 }, () => 'x'.repeat(1_000));
+      open('used');
+    }
+    expect(open('once 19').head).toHaveLength(16);
+    expect(open('once 0').head).toHaveLength(0);
+    expect(open('used')).toBe(used);
   });
 });

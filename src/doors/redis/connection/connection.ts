@@ -229,6 +229,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
       this.inputBytes +
       this.#parser.heapBytes +
       this.#transaction.queuedBytes +
+      this.#keptBytes() +
       this.#unansweredBytes() +
       this.#socket.writableLength
     );
@@ -236,6 +237,18 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
 
   get freeableBytes(): number {
     return this.#share.hasTurn ? 0 : this.bufferedBytes - this.#replies.bytes;
+  }
+
+  /** What earlier commands have left. */
+  #keptBytes(): number {
+    const texts = this.name.length + this.libraryName.length + this.libraryVersion.length;
+    return (
+      texts + this.#transaction.watchedBytes + (this.blocked?.keptBytes ?? 0) + (this.#subscriptions?.keptBytes ?? 0)
+    );
+  }
+
+  noteKept(bytes: number): void {
+    this.#host.memory.noteTraffic(bytes);
   }
 
   #unansweredBytes(): number {
@@ -317,6 +330,8 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
       this.order.startGathered();
       this.#taking = false;
     }
+    if (this.#transaction.active) this.#transaction.ownQueue();
+    else if (this.blocked !== undefined) this.#parser.ownRest();
     this.#regulate();
     if (this.#state.stage === Stage.ended) this.#endInput();
   };
@@ -564,7 +579,8 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
     if (this.#admission.hasMissedContext) this.closeAfterReplies();
   }
 
-  block(command: ConnectionCommand, request: Request, slot: number, reply: PendingReply): void {
+  block(command: ConnectionCommand, sent: Request, slot: number, reply: PendingReply): void {
+    const request = sent.owned();
     this.#blockedIn = this.physicalDatabase;
     this.blocked = new BlockedCommand(this, command, request, slot, (bytes) => {
       this.blocked = undefined;
@@ -573,6 +589,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
       if (bytes === SWAPPED) this.#blockAgain(command, request, reply);
       else reply.finishWith(bytes);
     });
+    this.noteKept(this.blocked.keptBytes);
     this.blocked.wake();
   }
 
@@ -677,7 +694,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
   }
 
   get subscriptions(): Subscriptions {
-    this.#subscriptions ??= new Subscriptions(this.door.pubsub, this);
+    this.#subscriptions ??= new Subscriptions(this.door.pubsub, this, (bytes) => this.noteKept(bytes));
     return this.#subscriptions;
   }
 

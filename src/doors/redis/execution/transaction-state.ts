@@ -30,6 +30,8 @@ export interface TransactionContext extends ClientConnection {
   replyBytes(bytes: Buffer): void;
   replyError(text: string): void;
   newReply(weight: number): PendingReply;
+  /** Its `bufferedBytes` have grown by more than it has sent. */
+  noteKept(bytes: number): void;
   answerInto(command: ConnectionCommand, request: Request, writer: ReplyWriter): void;
   startInto(command: ConnectionCommand, request: Request, reply: PendingReply): void;
   /** Why the user may not do that; undefined when it may. */
@@ -42,7 +44,7 @@ export interface TransactionContext extends ClientConnection {
 
 interface Queued {
   readonly command: ConnectionCommand;
-  readonly request: Request;
+  request: Request;
   /** Set by EXEC: rights may have been taken away since it was queued. */
   refusal?: string | undefined;
   /** Set by EXEC: the tablet's leader runs it. */
@@ -60,9 +62,12 @@ const isFree = ({ command, request }: Queued): boolean => command.isScript && !h
 interface Watched {
   readonly database: number;
   readonly slot: number;
-  readonly key: Buffer;
-  readonly stamp: Buffer;
+  /** One char for each byte, as in `stamp`: a small buffer would keep Node's pool alive. */
+  readonly key: string;
+  readonly stamp: string;
 }
+
+const WATCHED_BYTES = 200;
 
 /** What a queued command takes on the heap until EXEC is answered, however short it is. */
 export const QUEUED_HEAP_BYTES = 768;
@@ -79,6 +84,9 @@ export class TransactionState {
   #queue: Queued[] = [];
   #queueBytes = 0;
   #queueHeapBytes = 0;
+  /** So many of the queue keep no memory alive but their own. */
+  #ownedCount = 0;
+  #watchedBytes = 0;
   /** By key. A pooled connection may watch one key for ever and never execute anything. */
   #watched = new Map<string, Watched>();
 
@@ -102,6 +110,20 @@ export class TransactionState {
     return this.#watched.size;
   }
 
+  get watchedBytes(): number {
+    return this.#watchedBytes;
+  }
+
+  /** The rest of the transaction is still to come, so the queue lets go of buffers that hold mostly other bytes. */
+  ownQueue(): void {
+    const fresh = this.#queue.slice(this.#ownedCount);
+    const counted_bytes = fresh.reduce((sum, { request }) => sum + request.weight() + QUEUED_HEAP_BYTES / 2, 0);
+    for (const entry of fresh) {
+      if (entry.request.buffer.buffer.byteLength > 1.5 * counted_bytes) entry.request = entry.request.owned();
+    }
+    this.#ownedCount = this.#queue.length;
+  }
+
   /** An error while commands are queued: EXEC will refuse. */
   spoil(): void {
     if (this.#active) this.#spoiled = true;
@@ -113,7 +135,13 @@ export class TransactionState {
     this.#queue = [];
     this.#queueBytes = 0;
     this.#queueHeapBytes = 0;
+    this.#ownedCount = 0;
+    this.#unwatch();
+  }
+
+  #unwatch(): void {
     this.#watched = new Map();
+    this.#watchedBytes = 0;
   }
 
   /** Of MULTI and its kind. */
@@ -151,7 +179,7 @@ export class TransactionState {
         // Inside of a transaction it is queued in Redis, where it has no effect any more by the time it runs.
         if (this.#active) this.queue(command, request);
         else {
-          this.#watched = new Map();
+          this.#unwatch();
           connection.replyBytes(Constant.ok);
         }
         return;
@@ -249,7 +277,7 @@ export class TransactionState {
       connection.replyError(ErrorText.watchInMulti);
       return;
     }
-    const keys = request.rest(1).map((key) => Buffer.from(key));
+    const keys = request.rest(1);
     const { database, physicalDatabase } = connection;
     const slots = keys.map((key) =>
       physicalDatabase !== 0 ? slotOfDatabase(physicalDatabase) : slotOf(key, 0, key.length),
@@ -265,11 +293,14 @@ export class TransactionState {
       if (stamps === undefined) reply.finishWith(result);
       else {
         for (const [index, element] of stamps.entries()) {
-          const key = keys[index] as Buffer;
-          const name = `${database} ${key.latin1Slice()}`;
+          const key = request.string(index + 1);
+          const name = `${database} ${key}`;
           // The first stamp counts: the key may have been changed between two WATCHes.
           if (this.#watched.has(name)) continue;
-          this.#watched.set(name, { database, slot, key, stamp: Buffer.from(bulkPayload(element) as Buffer) });
+          this.#watched.set(name, { database, slot, key, stamp: (bulkPayload(element) as Buffer).latin1Slice() });
+          const bytes = WATCHED_BYTES + key.length;
+          this.#watchedBytes += bytes;
+          connection.noteKept(bytes);
         }
         reply.finishWith(Constant.ok);
       }

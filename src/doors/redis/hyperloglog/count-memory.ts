@@ -5,13 +5,16 @@
  * An estimate is true for one stamp of its key (value.ts) in one `Transaction.lineage`. It is kept only if that stamp is older than the
  * transaction's own: then no later write has the same one, neither in this transaction nor after a restore from another history.
  */
+import { DoorCache } from '../../common/door-cache.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { stampOf, ValueType } from '../keys/value.ts';
 import type { StringPlace } from '../strings/stored-string.ts';
 
-/** Of a door: about 2 MB with usual names. */
+/** Of a door. */
 const KEYS_MAX = 10_000;
 const KEY_BYTES_MAX = 256;
+/** A `Counted` with its stamp. */
+const COUNTED_BYTES = 110;
 
 interface Counted {
   readonly lineage: object;
@@ -19,7 +22,7 @@ interface Counted {
   readonly count: number;
 }
 
-const byDoor = new WeakMap<Keyspace, Map<string, Counted>>();
+const byDoor = new WeakMap<Keyspace, DoorCache<string, Counted>>();
 
 const nameOf = (slot: number, key: string): string => String.fromCharCode(slot) + key;
 
@@ -35,7 +38,6 @@ export function rememberCount({ keyspace, slot }: StringPlace, key: string, valu
   const stamp = stampOf(value);
   const ownStamp = stampOf(keyspace.newValue(ValueType.string, 0, 0, 0));
   if (lineage === undefined || stamp >= ownStamp || key.length > KEY_BYTES_MAX) return;
-  const counts = byDoor.getOrInsertComputed(keyspace, () => new Map());
-  if (counts.size === KEYS_MAX) counts.clear();
-  counts.set(nameOf(slot, key), { lineage, stamp, count });
+  const counts = byDoor.getOrInsertComputed(keyspace, () => new DoorCache({ entries_max: KEYS_MAX }));
+  counts.set(nameOf(slot, key), { lineage, stamp, count }, COUNTED_BYTES);
 }

@@ -7,13 +7,16 @@
  * Invariant: no number of a slot is given out twice, by any node, since a slot has one leader in a term and its terms only rise. So a
  * cursor finds its own bookmark or none.
  */
+
 import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
+import { DoorCache } from '../../common/door-cache.ts';
 import { POSITION_BITS } from './scan-hash.ts';
 
 /** Two for each scan that is under way, and what others have left. */
 const BOOKMARKS_MAX = threshold('redis.scanBookmarks', 2_048, 1);
+const BOOKMARK_BYTES = 80;
 const NUMBERS_PER_TERM = 2 ** 24;
 const TERMS = 2 ** POSITION_BITS / NUMBERS_PER_TERM;
 /** Parts grow towards this size as a term's numbers are used, so that those last for 8 billion keys. */
@@ -26,8 +29,7 @@ export interface Bookmark {
 }
 
 export class ScanBookmarks {
-  /** Oldest first. */
-  readonly #marks = new Map<number, Bookmark>();
+  readonly #marks = new DoorCache<number, Bookmark>({ entries_max: BOOKMARKS_MAX.value });
   /** By slot. */
   readonly #given = new Map<number, { readonly term: number; readonly count: number }>();
 
@@ -53,8 +55,7 @@ export class ScanBookmarks {
     const count = this.#count(slot, term);
     const number = term * NUMBERS_PER_TERM + count;
     this.#given.set(slot, { term, count: count + 1 });
-    this.#marks.set(nameOf(slot, number), mark);
-    if (this.#marks.size > BOOKMARKS_MAX.value) this.#marks.delete(this.#marks.keys().next().value as number);
+    this.#marks.set(nameOf(slot, number), mark, BOOKMARK_BYTES + mark.from.length);
     return number;
   }
 

@@ -5,6 +5,7 @@
  */
 
 import type { NodeId } from '../../../cluster/view.ts';
+import { CacheAccount } from '../../common/cache-share.ts';
 import type { Request } from '../protocol/request.ts';
 import { FLUSHED, READ_BY_SCRIPT } from '../pubsub/kinds.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
@@ -40,6 +41,10 @@ export interface TrackedClient {
   sibling?: SiblingRedirect | undefined;
 }
 
+/** A key with its set of readers, and each reader's two entries. */
+const KEY_BYTES = 200;
+const READER_BYTES = 60;
+
 export class Tracking {
   /** How often a tablet's keys may have been flushed while clients tracked. They are told of a new leader in the same words. */
   flushes = 0;
@@ -55,6 +60,7 @@ export class Tracking {
   readonly #gathered = new Map<TrackedClient, Set<string>>();
   /** The oldest first. */
   readonly #readers = new Map<string, Set<TrackedClient>>();
+  readonly #account = new CacheAccount((bytes) => this.#dropOldest(() => this.#account.bytes <= bytes));
 
   constructor(
     pubsub: PubSub,
@@ -126,13 +132,19 @@ export class Tracking {
   }
 
   #remember(client: TrackedClient, key: string): void {
+    if (client.keys.has(key)) return;
     client.keys.add(key);
-    this.#readers.set(key, (this.#readers.get(key) ?? new Set<TrackedClient>()).add(client));
+    const clients = this.#readers.getOrInsertComputed(key, () => new Set()).add(client);
+    this.#account.add(readerBytes(key) + (clients.size === 1 ? KEY_BYTES : 0));
     const { trackedKeys_max } = this.#limits;
     if (this.#readers.size <= trackedKeys_max) return;
     // Many at a time: a Map finds its first entry by walking over the deleted ones.
+    this.#dropOldest(() => this.#readers.size <= Math.ceil(trackedKeys_max * 0.99));
+  }
+
+  #dropOldest(isEnough: () => boolean): void {
     for (const [oldest, clients] of this.#readers) {
-      if (this.#readers.size <= Math.ceil(trackedKeys_max * 0.99)) return;
+      if (isEnough()) return;
       for (const each of clients) this.#drop(each, oldest);
     }
   }
@@ -140,8 +152,9 @@ export class Tracking {
   #forget(client: TrackedClient, key: string): void {
     const clients = this.#readers.get(key);
     client.keys.delete(key);
-    clients?.delete(client);
-    if (clients?.size === 0) this.#readers.delete(key);
+    if (clients?.delete(client) !== true) return;
+    if (clients.size === 0) this.#readers.delete(key);
+    this.#account.add(-readerBytes(key) - (clients.size === 0 ? KEY_BYTES : 0));
   }
 
   #drop(client: TrackedClient, key: string): void {
@@ -161,6 +174,7 @@ export class Tracking {
 
   invalidateAll(): void {
     this.#readers.clear();
+    this.#account.add(-this.#account.bytes);
     for (const client of this.#clients) {
       if (client.keys.size > 0 || this.#broadcast.has(client) || this.#scripted.has(client))
         this.#tell(client, undefined);
@@ -181,6 +195,11 @@ export class Tracking {
     if (keys?.length !== 0) tellKeys(target, keys ?? undefined);
     return target.created_ms;
   }
+}
+
+/** Each reader has the name from a request of its own. */
+function readerBytes(key: string): number {
+  return READER_BYTES + key.length;
 }
 
 function tellKeys(target: Recipient, names: readonly string[] | undefined): void {

@@ -2,12 +2,12 @@
  * Tells by its text that a script cannot publish, which lets it into windows. It is quiet if it can reach `redis.call` only by that name
  * or by a local alias, and each call names its command by a plain string. Whatever is not understood may publish.
  */
+import { DoorCache } from '../../common/door-cache.ts';
 import type { Request } from '../protocol/request.ts';
 
 /** Longer texts are not looked at. */
 const TEXT_BYTES_MAX = 65_536;
-const KEPT_BYTES_MAX = 4 * 1_048_576;
-const ENTRY_BYTES = 64;
+const KEPT = { bytes_max: 4 * 1_048_576 };
 
 /** Comments, long strings, strings, words and signs of Lua 5.1. What is not closed reaches to the end, so the time is linear. */
 const TOKEN = /(?:--)?\[(=*)\[[\s\S]*?(?:\]\1\]|$)|--[^\r\n]*|"(?:[^"\\]|\\[\s\S])*"?|'(?:[^'\\]|\\[\s\S])*'?|\w+|\S/g;
@@ -34,9 +34,8 @@ export function isQuietText(text: string): boolean {
 
 export class QuietScripts {
   readonly #textOf: (sha: string) => string | undefined;
-  readonly #bySha = new Map<string, boolean>();
-  readonly #byText = new Map<string, boolean>();
-  #bytes = 0;
+  readonly #bySha = new DoorCache<string, boolean>(KEPT);
+  readonly #byText = new DoorCache<string, boolean>(KEPT);
 
   constructor(textOf: (sha: string) => string | undefined) {
     this.#textOf = textOf;
@@ -51,16 +50,8 @@ export class QuietScripts {
     if (known !== undefined) return known;
     const text = verdicts === this.#bySha ? this.#textOf(name.toLowerCase()) : name;
     if (text === undefined) return false;
-    if (this.#bytes > KEPT_BYTES_MAX) this.#forget();
     const isQuiet = text.length <= TEXT_BYTES_MAX && isQuietText(text);
-    this.#bytes += ENTRY_BYTES + name.length;
-    verdicts.set(name, isQuiet);
+    verdicts.set(name, isQuiet, 0);
     return isQuiet;
-  }
-
-  #forget(): void {
-    this.#bySha.clear();
-    this.#byText.clear();
-    this.#bytes = 0;
   }
 }

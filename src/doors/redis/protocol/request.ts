@@ -5,6 +5,7 @@
  * The buffer is a chunk of the socket (or one the parser assembled) and may hold other commands too: what outlives the
  * command has to be copied out of it.
  */
+import { unpooled } from '../../../base/slab.ts';
 export class Request {
   readonly buffer: Buffer;
   /** start0, end0, start1, end1, ... */
@@ -73,6 +74,13 @@ export class Request {
   /** The command that begins at argument `first`. */
   tail(first: number): Request {
     return new Request(this.buffer, this.offsets.slice(first * 2));
+  }
+
+  /** The same in memory that holds nothing else, for a command that waits. */
+  owned(): Request {
+    const [first, last] = [this.start(0), this.end(this.count - 1)];
+    const offsets = this.offsets.map((offset) => offset - first);
+    return new Request(unpooled(this.buffer.subarray(first, last)), offsets);
   }
 
   /** The arguments from `first` on, as views. */

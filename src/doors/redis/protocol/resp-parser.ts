@@ -12,8 +12,10 @@
  *
  * Memory is reserved for what a client announces only up to a multiple of what has arrived.
  */
+
 import { ArrivalChecksums } from '../../../base/arrival-checksums.ts';
 import { noteRoom, ROOM_BYTES, ROOM_DATA_BYTES_MIN } from '../../../base/room-before.ts';
+import { unpooled } from '../../../base/slab.ts';
 import { ChunkQueue } from './chunk-queue.ts';
 import { Request } from './request.ts';
 
@@ -171,6 +173,17 @@ export class RespParser {
     }
     this.#needsBytes = true;
     return undefined;
+  }
+
+  /** For a pause between two requests: lets go of a buffer that holds mostly other bytes than those still to be read. */
+  ownRest(): void {
+    const rest = this.#end - this.#at;
+    if (this.#missing >= 0 || 2 * rest >= this.#buffer.buffer.byteLength) return;
+    this.#buffer = rest === 0 ? EMPTY : unpooled(this.#buffer.subarray(this.#at, this.#end));
+    this.#owned = false;
+    this.#begin = 0;
+    this.#at = 0;
+    this.#end = rest;
   }
 
   /** Where the next request begins. It means something until `next` or `push` is called. */

@@ -6,12 +6,21 @@ import { KIND_WORDS, KINDS, type Kind } from './kinds.ts';
 import type { Listener } from './listeners.ts';
 import type { PubSub } from './pubsub.ts';
 
+/** A name's entries here and in `Listeners`. */
+const NAME_BYTES = 260;
+
+const subscribedBytes = (name: string): number => NAME_BYTES + name.length;
+
 export class Subscriptions {
+  keptBytes = 0;
   readonly #pubsub: PubSub;
   readonly #listener: Listener;
+  readonly #onKept: (bytes: number) => void;
   readonly #names: Readonly<Record<Kind, Set<string>>> = { channel: new Set(), pattern: new Set(), shard: new Set() };
 
-  constructor(pubsub: PubSub, listener: Listener) {
+  /** `onKept` is told of the bytes of new subscriptions. */
+  constructor(pubsub: PubSub, listener: Listener, onKept: (bytes: number) => void) {
+    this.#onKept = onKept;
     this.#pubsub = pubsub;
     this.#listener = listener;
   }
@@ -43,10 +52,13 @@ export class Subscriptions {
     this.#listener.pushBehind(pending);
     const fresh = names.filter((name) => !this.#names[kind].has(name));
     const confirmations: Buffer[] = [];
+    const before = this.keptBytes;
     for (const name of names) {
+      if (!this.#names[kind].has(name)) this.keptBytes += subscribedBytes(name);
       this.#names[kind].add(name);
       confirmations.push(frame(this.#listener.resp3, join, name, this.#countOf(kind)));
     }
+    this.#onKept(this.keptBytes - before);
     // Other nodes are told of counts: they have to be true when the news leaves.
     for (const name of fresh) this.#pubsub.listeners.add(kind, name, this.#listener);
     const finish = (): void => pending.finishWith(Buffer.concat(confirmations));
@@ -72,7 +84,10 @@ export class Subscriptions {
 
   #forget(kind: Kind, names: readonly string[]): void {
     if (names.length === 0) return;
-    for (const name of names) this.#pubsub.listeners.remove(kind, name, this.#listener);
+    for (const name of names) {
+      this.#pubsub.listeners.remove(kind, name, this.#listener);
+      this.keptBytes -= subscribedBytes(name);
+    }
     this.#pubsub.changed(kind, names);
   }
 

@@ -8,6 +8,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { type Catalog, type CatalogRecords, CatalogRefusal, UNFENCED } from '../../../cluster/catalog/catalog.ts';
 import { isReadOnly } from '../../../cluster/catalog/standby-record.ts';
+import { DoorCache } from '../../common/door-cache.ts';
 
 export const SCRIPT_SECTION = 'redis-scripts';
 /** The same for scripts that were sent to a standby, whose other section is the primary's. */
@@ -91,7 +92,7 @@ export class ScriptStore {
   readonly #catalog: Catalog;
   readonly #clock: Clock;
   /** Those that this node has run, and the catalog has not (yet). */
-  #local = new Map<string, string>();
+  readonly #local = new DoorCache<string, string>({ entries_max: LOCAL_MAX });
   /** The texts of EVAL that are on their way to the catalog. */
   readonly #storing = new Map<string, Promise<void>>();
   #flushes = 0;
@@ -140,11 +141,7 @@ export class ScriptStore {
 
   /** This node runs it: EVALSHA finds it here from now on. */
   remember(sha: string, text: string): void {
-    if (this.text(sha) !== undefined) return;
-    this.#local.set(sha, text);
-    if (this.#local.size <= LOCAL_MAX) return;
-    const [oldest] = this.#local.keys();
-    this.#local.delete(oldest as string);
+    if (this.text(sha) === undefined) this.#local.set(sha, text, text.length);
   }
 
   isShared(sha: string): boolean {

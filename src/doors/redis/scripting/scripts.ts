@@ -2,6 +2,7 @@
 
 import { threshold } from '../../../base/thresholds.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
+import { CacheAccount } from '../../common/cache-share.ts';
 import type { Permissions } from '../acl/permissions.ts';
 import type { CommandContext, ScriptRunner } from '../execution/context.ts';
 import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
@@ -43,6 +44,8 @@ export class Scripts implements ScriptRunner {
   /** By hash, of the engine that there is. */
   readonly #compiled = new Map<string, Compiled>();
   readonly #libraries = new Map<string, { record: LibraryRecord; functions: readonly LoadedFunction[] }>();
+  /** What Lua's memory has grown by. It cannot shrink, so the engine goes as a whole; a script that runs has its own reference. */
+  readonly #account = new CacheAccount(() => this.#dropEngine());
 
   constructor(host: ScriptsContext) {
     this.#host = host;
@@ -60,12 +63,21 @@ export class Scripts implements ScriptRunner {
 
   /** The engine, fit to be used. */
   #ready(): ScriptEngine {
-    if (this.#engine === undefined || this.#engine.isSpent || this.#compiled.size > COMPILED_MAX.value) {
-      this.#compiled.clear();
-      this.#libraries.clear();
-      this.#engine = new ScriptEngine(this.#host);
-    }
+    if (this.#engine?.isSpent || this.#compiled.size > COMPILED_MAX.value) this.#dropEngine();
+    this.#engine ??= new ScriptEngine(this.#host);
     return this.#engine;
+  }
+
+  #dropEngine(): void {
+    this.#engine = undefined;
+    this.#compiled.clear();
+    this.#libraries.clear();
+    this.#account.add(-this.#account.bytes);
+  }
+
+  /** Lua's memory may have grown, also by work that has failed. The engine may be dropped here. */
+  #countEngine(): void {
+    this.#account.add((this.#engine?.machine.grownBytes ?? 0) - this.#account.bytes);
   }
 
   runText(context: CommandContext, isReadOnly: boolean): void {
@@ -99,7 +111,7 @@ export class Scripts implements ScriptRunner {
       all.find((each) => each.name === name) ?? all.find((each) => each.name.toLowerCase() === name.toLowerCase());
     if (known === undefined) throw replyError('ERR Function not found');
     const saysReadOnly = admit(context, known.flags, isReadOnly);
-    engine.run(context, {
+    this.#call(engine, context, {
       reference: known.reference,
       name,
       isReadOnly: saysReadOnly,
@@ -126,6 +138,7 @@ export class Scripts implements ScriptRunner {
     const engine = this.#ready();
     const functions = engine.loadLibrary(code.subarray(end));
     for (const { reference } of functions) engine.machine.forget(reference);
+    this.#countEngine();
     if (functions.length === 0) throw replyError('ERR No functions registered');
     if (new Set(functions.map((each) => each.name.toLowerCase())).size < functions.length) {
       throw replyError('ERR Error registering functions: ERR Function already exists in the library');
@@ -139,7 +152,7 @@ export class Scripts implements ScriptRunner {
 
   #run(engine: ScriptEngine, context: CommandContext, sha: string, script: Compiled, isReadOnly: boolean): void {
     const saysReadOnly = script.flags !== undefined && admit(context, script.flags, isReadOnly);
-    engine.run(context, {
+    this.#call(engine, context, {
       reference: script.reference,
       name: sha,
       isReadOnly: isReadOnly || saysReadOnly,
@@ -148,6 +161,14 @@ export class Scripts implements ScriptRunner {
       asParameters: false,
       permissions: this.#permissionsOf(context.user),
     });
+  }
+
+  #call(engine: ScriptEngine, context: CommandContext, call: Parameters<ScriptEngine['run']>[1]): void {
+    try {
+      engine.run(context, call);
+    } finally {
+      this.#countEngine();
+    }
   }
 
   #permissionsOf(user: string | null): Permissions | null {
@@ -165,6 +186,7 @@ export class Scripts implements ScriptRunner {
     );
     const compiled = { reference, flags };
     this.#compiled.set(sha, compiled);
+    this.#countEngine();
     return compiled;
   }
 

@@ -1,7 +1,9 @@
 /** The parts of indexes that a tablet stores, and what writes of keys do to them. A leader reads the list once. */
+
 import { SEARCH_PARTS_SPACE, slotKey } from '../../../cluster/routing/key-spaces.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
+import { DoorCache } from '../../common/door-cache.ts';
 import type { SlotRange } from '../keys/databases.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
@@ -25,15 +27,15 @@ interface StoredParts {
 
 const byLineage = new WeakMap<object, StoredParts>();
 /** By the index's id. A node has many parts of each index. */
-const schemas = new Map<string, Schema>();
-const SCHEMAS_MAX = 4_096;
+const schemas = new DoorCache<string, Schema>({ entries_max: 4_096 });
+/** Of a schema, for each character of its definition as JSON. */
+const SCHEMA_BYTES_PER_CHARACTER = 2;
 
 export function schemaOf(definition: PartHead['definition']): Schema {
   let schema = schemas.get(definition.id);
   if (schema === undefined) {
-    if (schemas.size >= SCHEMAS_MAX) schemas.clear();
     schema = new Schema(definition);
-    schemas.set(definition.id, schema);
+    schemas.set(definition.id, schema, JSON.stringify(definition).length * SCHEMA_BYTES_PER_CHARACTER);
   }
   return schema;
 }

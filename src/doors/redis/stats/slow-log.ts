@@ -1,4 +1,5 @@
 /** The commands whose evaluation has kept this node busy for long. Waiting for disks and replicas does not count. */
+import { keptText } from '../../../base/kept-text.ts';
 import type { SlowEntry } from '../../common/door-activity.ts';
 import type { ReplyOwner } from '../protocol/pending-reply.ts';
 import { Request } from '../protocol/request.ts';
@@ -40,7 +41,8 @@ export class SlowLog {
     const sent = asSentByClient(request);
     if (sent === null) return;
     const words = abridged(sent, ARGUMENTS_MAX, ARGUMENT_BYTES_MAX);
-    const { remote = '', name = '', requester } = client;
+    const { remote = '', requester } = client;
+    const name = keptText(client.name ?? '');
     const entry: Entry = [this.#nextId, Math.floor(now_ms / 1_000), Math.round(took_ms * 1_000), words, remote, name];
     const origin = requester?.node === undefined ? undefined : { node: requester.node, lane: requester.laneId ?? 0 };
     this.#details.set(entry, { at_ms: now_ms, client: requester?.remote ?? remote, origin });

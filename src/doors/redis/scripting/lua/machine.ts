@@ -56,6 +56,7 @@ export class LuaMachine {
   atWork: () => void = () => undefined;
   readonly #scratch: number;
   readonly #length: number;
+  readonly #firstBytes: number;
 
   constructor() {
     const instance = new WasmInstance(moduleOfLua(), this.#imports());
@@ -65,6 +66,7 @@ export class LuaMachine {
     this.lua = lua;
     this.bytes = Buffer.from(lua.memory.buffer);
     this.#words = new Uint32Array(lua.memory.buffer);
+    this.#firstBytes = this.bytes.length;
     lua.emscripten_stack_init();
     lua.__wasm_call_ctors();
     this.state = lua.luaL_newstate();
@@ -76,6 +78,11 @@ export class LuaMachine {
 
   get usedBytes(): number {
     return this.bytes.length;
+  }
+
+  /** What a new machine would give back. Each begins with 20 MiB, which is more than a small node's share for caches. */
+  get grownBytes(): number {
+    return this.bytes.length - this.#firstBytes;
   }
 
   #openLibraries(): void {
