@@ -500,6 +500,24 @@ describe.skipIf(!hasPostgres)(`the limits of a gateway${needsPostgres}`, () => {
     for (const client of clients) client.close();
   });
 
+  test.each([
+    ['session', { sessionStatementBytes_max: 10_000 }, '1Z'],
+    ['node', { statementBytes_max: 10_000 }, 'E53200 Z'],
+  ])(
+    'refuse new statements when those of a %s take too much memory, and keep the others',
+    async (_of, limits, other) => {
+      const small = await startGateway(servers, { authentication: false, limits });
+      onTestFinished(() => small.stop());
+      const [first, second] = [await RawClient.open(small.port), await RawClient.open(small.port)];
+      expect(await first.ask(parse('long', `SELECT 1 /* ${'x'.repeat(6_000)} */`), sync)).toBe('1Z');
+      expect(await first.ask(parse('more', 'SELECT 2'), bind('more'), execute, sync)).toBe('E53200 Z');
+      expect(await second.ask(parse('own', 'SELECT 3'), sync)).toBe(other);
+      expect(await first.ask(bind('long'), execute, parse('', 'SELECT 4'), bind(''), execute, sync)).toBe('2DC12DCZ');
+      expect(await first.ask(closeStatement('long'), parse('more', 'SELECT 2'), sync)).toBe('31Z');
+      for (const client of [first, second]) client.close();
+    },
+  );
+
   test('a newer minor version is negotiated down, and keys are longer from 3.2 on', async () => {
     const client = await RawClient.openVersion(door.port, 9, { '_pq_.unheard': 'of' });
     const said = client.greeting.find(({ type }) => type === 'v');

@@ -212,6 +212,11 @@ export function tooManyStatements(limit: number): Failure {
   return failure('FATAL', '53400', `more than ${limit} prepared statements in one session`);
 }
 
+export function statementsTooLarge(of: 'session' | 'node', limit_bytes: number): Failure {
+  const text = `the prepared statements of this ${of} take more than ${limit_bytes} bytes of memory`;
+  return failure('ERROR', '53200', text, '', 'Deallocate statements, or send values as parameters.');
+}
+
 export function settingRefused(name: string): Failure {
   const hint = 'It is managed by the cluster, which keeps acknowledged transactions by it.';
   return failure('FATAL', '55P02', `parameter "${name}" cannot be changed`, '', hint);

@@ -1,3 +1,5 @@
+import { share_bytes } from '../../base/memory-shares.ts';
+
 /** What bounds the gateway of a node. Times in milliseconds. */
 export interface GatewayLimits {
   /** Connections to PostgreSQL of one role in one database on one port. */
@@ -10,6 +12,9 @@ export interface GatewayLimits {
   readonly startup_ms: number;
   /** Named statements of one session. */
   readonly statements_max: number;
+  /** From so much memory on, a session prepares no more named statements; and no session of the node does. */
+  readonly sessionStatementBytes_max: number;
+  readonly statementBytes_max: number;
   /** How long a read waits for a standby that has not yet replayed what it must see, before it goes to the primary. */
   readonly replay_ms: number;
 }
@@ -20,5 +25,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   serverIdle_ms: 60_000,
   startup_ms: 10_000,
   statements_max: 5_000,
+  sessionStatementBytes_max: share_bytes('sessionStatements'),
+  statementBytes_max: share_bytes('sqlStatements'),
   replay_ms: 100,
 };

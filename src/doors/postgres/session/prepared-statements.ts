@@ -10,8 +10,9 @@
  * theirs has seen: PostgreSQL itself does not look again when a name leads to a new table that comes before the old one in the search path.
  */
 
+import { unpooled } from '../../../base/slab.ts';
 import { statementsOf } from '../../../postgres-rules/tokens.ts';
-import type { Effects } from '../sql/statement-effects.ts';
+import { bytesOfEffects, type Effects } from '../sql/statement-effects.ts';
 import type { SessionSettings } from './settings.ts';
 
 /** What PostgreSQL has said of a statement. */
@@ -24,8 +25,8 @@ export interface Described {
 
 /** What a Parse says, once for all that say the same. */
 export interface StatementText extends Described {
-  /** As in the message, with the types that the client has named. */
-  readonly body: Buffer;
+  /** As in the message, with the types that the client has named. Empty, as is `key`, once no session has it. */
+  body: Buffer;
   /** The size of the text, with the byte that ends it. */
   readonly textBytes: number;
   readonly effects: Effects | null;
@@ -34,8 +35,11 @@ export interface StatementText extends Described {
   /** What its literals mean may depend on settings that PostgreSQL does not report when a function changes them. */
   readonly readsSettings: boolean;
   readonly meanings: WeakMap<SessionSettings, Meaning>;
-  readonly key: string;
+  key: string;
   sessions: number;
+  /** What it keeps in memory, which is part of `total`. */
+  bytes: number;
+  readonly total: { bytes: number };
 }
 
 /** Sessions whose statements have it in common can use the same one. */
@@ -56,6 +60,8 @@ export interface Prepared extends Described {
   toldAt: number;
   /** Its session has it no more. */
   isDropped: boolean;
+  /** What it keeps in memory beside its text. */
+  bytes: number;
 }
 
 /** A named statement on one connection to PostgreSQL. */
@@ -73,6 +79,11 @@ export interface ServerStatement {
   pendingIn: number;
 }
 
+/** The objects of a text with its buffers, and those of a session's statement with its name. */
+const TEXT_BYTES = 800;
+const PREPARED_BYTES = 250;
+const NO_BODY = Buffer.alloc(0);
+
 let made = 0;
 
 /** How many have been made on all connections. */
@@ -88,6 +99,12 @@ export function newServerStatement(maker: Prepared, settings: SessionSettings | 
 
 export class PreparedStatements {
   readonly #texts = new Map<string, StatementText>();
+  readonly #total = { bytes: 0 };
+
+  /** What the statements of all sessions keep in memory. */
+  get keptBytes(): number {
+    return this.#total.bytes;
+  }
 
   /** Different texts. */
   get size(): number {
@@ -99,7 +116,7 @@ export class PreparedStatements {
     const key = chunk.latin1Slice(start, end);
     let text = this.#texts.get(key);
     if (text === undefined) {
-      const body = Buffer.from(chunk.subarray(start, end));
+      const body = unpooled(chunk.subarray(start, end));
       const textEnd = Math.max(0, body.indexOf(0));
       text = {
         ...literalsOf(body.toString('utf8', 0, textEnd)),
@@ -111,11 +128,18 @@ export class PreparedStatements {
         types: null,
         shape: null,
         sessions: 0,
+        bytes: 0,
+        total: this.#total,
       };
+      // The text is there as its body and its key, and once more behind the names in its effects.
+      const effectsBytes = bytesOfEffects(effects);
+      charge(text, text, TEXT_BYTES + effectsBytes + (effectsBytes > 0 ? 3 : 2) * body.length);
       this.#texts.set(key, text);
     }
     text.sessions += 1;
-    return { text, types: null, shape: null, meaning: null, toldAt: 0, isDropped: false };
+    const prepared = { text, types: null, shape: null, meaning: null, toldAt: 0, isDropped: false, bytes: 0 };
+    charge(prepared, text, PREPARED_BYTES);
+    return prepared;
   }
 
   drop(prepared: Prepared): void {
@@ -124,8 +148,19 @@ export class PreparedStatements {
     const { text, meaning } = prepared;
     if (meaning !== null) meaning.sessions -= 1;
     text.sessions -= 1;
-    if (text.sessions === 0) this.#texts.delete(text.key);
+    this.#total.bytes -= prepared.bytes;
+    if (text.sessions > 0) return;
+    this.#texts.delete(text.key);
+    this.#total.bytes -= text.bytes;
+    // Connections keep the statement until they close it.
+    text.body = NO_BODY;
+    text.key = '';
   }
+}
+
+function charge(holder: { bytes: number }, { total }: StatementText, bytes: number): void {
+  holder.bytes += bytes;
+  total.bytes += bytes;
 }
 
 /** At the start of a literal or of an element in it, or behind a time of day and its zone; not within a sentence. */
@@ -152,13 +187,17 @@ export function learn(described: Described, types: Buffer, shape: Buffer): boole
   if (described.shape !== null) return described.shape.equals(shape);
   const { text } = described as Partial<Prepared>;
   if (text === undefined) {
-    described.types = Buffer.from(types);
-    described.shape = shape;
+    described.types = unpooled(types);
+    described.shape = unpooled(shape);
     return true;
   }
   // Nearly always the same for all who say the same, so it is in memory once.
-  if (text.types?.equals(types) !== true) text.types = Buffer.from(types);
-  if (text.shape?.equals(shape) !== true) text.shape = shape;
+  if (text.types?.equals(types) !== true || text.shape?.equals(shape) !== true) {
+    const prepared = described as Prepared;
+    if (!prepared.isDropped) charge(text.shape === null ? text : prepared, text, types.length + shape.length);
+    text.types = unpooled(types);
+    text.shape = unpooled(shape);
+  }
   described.types = text.types;
   described.shape = text.shape;
   (described as Prepared).toldAt = made;

@@ -2,6 +2,7 @@
  * The way from PostgreSQL to a client. Whatever the backend says is passed on in order, except answers to what the client does not
  * know of (pool/pipeline.ts). Here each change of the session's statements, and each of its commands, begins to count.
  */
+import { unpooled } from '../../../base/slab.ts';
 import { diskFull, type Failure, idleTransaction, shapeChanged } from '../errors.ts';
 import { Mark } from '../pool/backend-marks.ts';
 import { isCommittedAlone } from '../pool/commit-reports.ts';
@@ -224,7 +225,7 @@ export class ServerAnswers {
     const answer = from.pipeline.parametersDescribed();
     if (typeof answer !== 'object' || answer.kind !== 'description') return true;
     this.#describing = answer;
-    this.#types = Buffer.from(types);
+    this.#types = unpooled(types);
     return answer.use === 'told';
   }
 

@@ -40,6 +40,10 @@ export class SessionSettings {
 
   static readonly none = new SessionSettings(new Map());
   static #known = new Map<string, WeakRef<SessionSettings>>([['[]', new WeakRef(SessionSettings.none)]]);
+  /** A key has all the values in it, so it goes as soon as nobody has them. */
+  static #collected = new FinalizationRegistry<string>((key) => {
+    if (SessionSettings.#known.get(key)?.deref() === undefined) SessionSettings.#known.delete(key);
+  });
 
   static of(values: Iterable<readonly [string, string]>): SessionSettings {
     const entries = [...values].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
@@ -47,15 +51,9 @@ export class SessionSettings {
     const known = SessionSettings.#known.get(key)?.deref();
     if (known !== undefined) return known;
     const made = new SessionSettings(new Map(entries));
-    if (SessionSettings.#known.size >= KNOWN_MAX) SessionSettings.#forget();
     SessionSettings.#known.set(key, new WeakRef(made));
+    SessionSettings.#collected.register(made, key);
     return made;
-  }
-
-  static #forget(): void {
-    for (const [key, known] of SessionSettings.#known) {
-      if (known.deref() === undefined) SessionSettings.#known.delete(key);
-    }
   }
 
   /** Settings of the user's own making: they have a dot. */
@@ -214,9 +212,6 @@ function failWithLinks(schema: string): string {
       RAISE 'this session keeps its connection for dblink';
     EXCEPTION WHEN connection_does_not_exist OR insufficient_privilege OR undefined_function THEN NULL; END`)}`;
 }
-
-/** Past it, those that nobody has any more are looked for. */
-const KNOWN_MAX = 1_000;
 
 /** What the session of a connection has set, by rows of `settingOf`, without placeholders. */
 export function settingsQuery(roleOid: string): string {

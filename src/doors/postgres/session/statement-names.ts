@@ -65,12 +65,12 @@ export class StatementNames {
     return this.#named.size;
   }
 
-  /** This session's share of the texts of prepared statements, each of which is also its own key. */
+  /** What its statements keep in memory, with its part of the texts that other sessions have too. */
   get keptBytes(): number {
     let bytes = this.unnamed?.message.length ?? 0;
-    for (const slot of this.#named.values()) {
-      const text = latestIn(slot)?.text;
-      if (text !== undefined) bytes += (2 * text.body.length) / text.sessions;
+    for (const [name, slot] of this.#named) {
+      const prepared = latestIn(slot);
+      if (prepared !== null) bytes += name.length + prepared.bytes + prepared.text.bytes / prepared.text.sessions;
     }
     return Math.round(bytes);
   }

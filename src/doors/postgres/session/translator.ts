@@ -8,8 +8,9 @@
  *
  * A message is held while what it has to become depends on an answer that has not come (statement-names.ts, command-tracker.ts).
  */
+import { unpooled } from '../../../base/slab.ts';
 import type { Failure } from '../errors.ts';
-import { tooManyStatements } from '../errors.ts';
+import { statementsTooLarge, tooManyStatements } from '../errors.ts';
 import { Mark } from '../pool/backend-marks.ts';
 import type { PoolMode } from '../pool/kinds.ts';
 import { Expect } from '../pool/pipeline.ts';
@@ -77,6 +78,7 @@ export interface TranslatedSession {
   readonly lastStatement: LastStatement;
   readonly statements: StatementNames;
   readonly commands: CommandTracker;
+  readonly input: { refusal: Failure | null };
   /** What it has set; null while it may have other settings than are known. */
   readonly knownSettings: SessionSettings | null;
   /** What a statement does beside its transaction. */
@@ -233,7 +235,7 @@ export class Translator {
     const { unnamed } = this.#names;
     if (unnamed === null || unnamed.isCopied) return;
     // The chunk that it lies in may be much larger.
-    unnamed.message = Buffer.from(unnamed.message);
+    unnamed.message = unpooled(unnamed.message);
     unnamed.isCopied = true;
   }
 
@@ -383,6 +385,12 @@ export class Translator {
     const effects = textEnd < 0 ? null : this.#effectsOf(to, chunk, nameEnd + 1, Math.min(textEnd, end));
     if (this.#checks.mustCheck(effects)) return Taken.not;
     const other = effects === null ? null : this.#checks.replacement(effects, to);
+    const noRoom = name !== '' && (this.#renames() || effects !== null) ? this.#lackOfRoom() : null;
+    if (noRoom !== null) {
+      this.#session.input.refusal = noRoom;
+      this.fail(to, Client.parse);
+      return Taken.refused;
+    }
     if (effects !== null && effects.boundSettings.length > 0) this.#bindsSettings = true;
     if (other !== null) {
       const refused = message(Client.parse, chunk.subarray(nameStart, nameEnd + 1), Buffer.from(other), NO_TEXT);
@@ -391,9 +399,19 @@ export class Translator {
     return Taken.whole;
   }
 
+  /** Statements that a session has stay, so a new one is refused. */
+  #lackOfRoom(): Failure | null {
+    const { statementBytes_max, sessionStatementBytes_max } = this.#host.limits;
+    const { keptBytes } = this.#host.prepared;
+    if (keptBytes >= statementBytes_max) return statementsTooLarge('node', statementBytes_max);
+    // The session's own are added up only when they can be too many.
+    const isFull = keptBytes >= sessionStatementBytes_max && this.#names.keptBytes >= sessionStatementBytes_max;
+    return isFull ? statementsTooLarge('session', sessionStatementBytes_max) : null;
+  }
+
   /** At the limit, a Close that is under way may make room. */
   #mustWaitToParse({ pipeline }: ServerConnection, name: string): boolean {
-    const isFull = this.#names.size >= this.#host.limits.statements_max;
+    const isFull = this.#names.size >= this.#host.limits.statements_max || this.#lackOfRoom() !== null;
     return (
       this.#names.isInDoubt(name, pipeline.request) || (isFull && pipeline.next !== undefined && !pipeline.isCopying)
     );

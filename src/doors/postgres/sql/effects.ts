@@ -5,11 +5,13 @@
  * Two steps: `effectsOf` walks over the bytes once and finds in nearly every statement that there is nothing to look at; only else the
  * text is cut into tokens (`analyse`). What functions do is left to pool/function-survey.ts.
  */
+
 import { withDoubledQuotes } from '../../../postgres-rules/tokens.ts';
+import { DoorCache } from '../../common/door-cache.ts';
 import { analyse } from './analyse.ts';
 import { raiseCommitLevel } from './commit-level.ts';
 import { hashStep, kindOfWord, Word } from './keywords.ts';
-import { COMMITS, type Effects } from './statement-effects.ts';
+import { bytesOfEffects, COMMITS, type Effects } from './statement-effects.ts';
 
 const Class = { other: 0, word: 1, quote: 2, identifier: 3, minus: 4, slash: 5, dollar: 6, semicolon: 7 } as const;
 const CLASSES = new Uint8Array(256);
@@ -26,8 +28,7 @@ CLASSES[';'.charCodeAt(0)] = Class.semicolon;
 
 /** Programs send the same SET or `set_config` with each of their requests. A longer text mostly has values in it, and does not come again. */
 const REMEMBERED_LENGTH_MAX = 256;
-const REMEMBERED_MAX = 500;
-const remembered = new Map<string, Effects | null>();
+const remembered = new DoorCache<string, Effects | null>({ entries_max: 500 });
 
 /** Null: nothing. The text begins at `start` and ends before `end`. */
 export function effectsOf(bytes: Buffer, start: number, end: number): Effects | null {
@@ -42,9 +43,8 @@ function analyseOnce(sql: string): Effects | null {
   const known = remembered.get(sql);
   if (known !== undefined) return known;
   const effects = analyse(sql);
-  if (remembered.size >= REMEMBERED_MAX) remembered.clear();
   // A definition may have a password in it.
-  if (!effects?.definitions.length) remembered.set(sql, effects);
+  if (!effects?.definitions.length) remembered.set(sql, effects, bytesOfEffects(effects));
   return effects;
 }
 

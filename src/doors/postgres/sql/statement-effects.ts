@@ -94,6 +94,16 @@ export interface Effects {
   readonly commands: readonly Command[];
 }
 
+const EFFECTS_BYTES = 600;
+const ITEM_BYTES = 100;
+
+/** About what they keep in memory, without the statement's text, of which their names may be parts. */
+export function bytesOfEffects(effects: Effects | null): number {
+  if (effects === null || effects === COMMITS) return 0;
+  const items = Object.values(effects).reduce<number>((sum, each) => sum + (Array.isArray(each) ? each.length : 0), 0);
+  return EFFECTS_BYTES + items * ITEM_BYTES + bytesOfEffects(effects.whenLocal?.effects ?? null);
+}
+
 /** While a statement is looked at. */
 export type MutableEffects = {
   -readonly [Name in keyof Effects]: Effects[Name] extends readonly (infer Item)[] ? Item[] : Effects[Name];
