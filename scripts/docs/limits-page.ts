@@ -1,6 +1,6 @@
 /** docs/reference/limits.md, from the constants that enforce the limits where those are exported. */
 
-import { partOf } from '../../src/base/memory-shares.ts';
+import { type Portion, partOf, type Share } from '../../src/base/memory-shares.ts';
 import { TABLETS_MAX } from '../../src/cluster/metadata/metadata.ts';
 import { RESULT_PAGE_BYTES_MAX } from '../../src/doors/cql/answer-limit.ts';
 import { NESTING_MAX } from '../../src/doors/cql/language/token-stream.ts';
@@ -9,6 +9,7 @@ import { CLUSTERING_BYTES_MAX, KEY_VALUE_BYTES_MAX } from '../../src/doors/cql/r
 import { WRITE_BYTES_MAX } from '../../src/doors/cql/rows/write.ts';
 import { NAME_LENGTH_MAX } from '../../src/doors/cql/schema/ddl-keyspaces.ts';
 import { COLUMNS_MAX } from '../../src/doors/cql/schema/ddl-tables.ts';
+import { STATEMENTS_LIMITS } from '../../src/doors/cql/session/statements.ts';
 import { JSON_IN_JSON_MAX } from '../../src/doors/cql/types/text.ts';
 import { DEFAULT_LIMITS } from '../../src/doors/postgres/limits.ts';
 import { COPY_BYTES_MAX } from '../../src/doors/redis/collections/copy.ts';
@@ -62,6 +63,8 @@ type Limit = readonly [what: string, limit: string, beyond?: string];
 const UNITS = Object.entries({ GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10 });
 const CLOSED = 'The connection is closed.';
 
+const ofBudget = (name: Portion | Share): string => `1/${count(1 / partOf(name))} of the memory budget`;
+
 const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   'The cluster': [
     ['tablets', count(TABLETS_MAX), 'No more are split. From half as many on, tablets grow beyond `--split-bytes`.'],
@@ -74,6 +77,11 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'writes that are not yet flushed to the store',
       "256 MiB for a tablet, 1 GiB for a node; at most an eighth of the node's memory",
       'Writers are slowed down from a quarter of that.',
+    ],
+    [
+      "[the doors' caches](../details/resources.md#what-outlives-a-request) of a node: plans, compiled scripts, tracked keys and others",
+      ofBudget('doorCaches'),
+      'The largest caches drop their oldest entries.',
     ],
     [
       'the wait for a leader',
@@ -178,10 +186,7 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['steps', `${count(STEPS_MAX)}, of ${bytes(PIPELINE_BYTES_MAX)} together`],
     ['loaded properties', count(LOADED_MAX)],
     ['levels in an expression', count(EXPRESSION_DEPTH_MAX)],
-    [
-      'memory',
-      `1/${count(1 / partOf('aggregation'))} of the node's, at most ${bytes(AGGREGATION_BYTES_MAX)}`,
-    ],
+    ['memory', `1/${count(1 / partOf('aggregation'))} of the node's, at most ${bytes(AGGREGATION_BYTES_MAX)}`],
     ['what one step reads and makes for one row', bytes(ROW_WORK_MAX)],
     [
       'what all steps read and make in a transaction or script',
@@ -199,7 +204,7 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['a page of rows', `${bytes(RESULT_PAGE_BYTES_MAX)}, at most half of the next limit`, 'The page ends early.'],
     [
       'a result that is not paged, sorted groups, or the results of a vector search',
-      `1/${count(1 / partOf('cqlAnswer'))} of the memory budget, at most ${bytes(FRAME_BYTES_MAX)}`,
+      `${ofBudget('cqlAnswer')}, at most ${bytes(FRAME_BYTES_MAX)}`,
       '`The result needs more than`, as an invalid request',
     ],
     [
@@ -234,8 +239,13 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ],
     [
       'prepared statements of a node',
-      '10,000, or 64 MiB at 32 bytes a character',
+      `${count(STATEMENTS_LIMITS.entries_max)}, or ${bytes(STATEMENTS_LIMITS.bytes_max)} with their plans, within the doors' caches`,
       'Drivers prepare evicted ones again.',
+    ],
+    [
+      'one prepared statement with its plan',
+      `${ofBudget('cqlStatement')}, at most ${bytes(STATEMENTS_LIMITS.bytes_max)}`,
+      '`Prepared statement of size ... is larger than allowed`',
     ],
     ['the time to log in', '30 s', CLOSED],
   ],
@@ -243,6 +253,11 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['groups', count(GROUPS_MAX)],
     ['readers of a group', count(READERS_MAX)],
     ['named prepared statements in one session', count(DEFAULT_LIMITS.statements_max)],
+    [
+      'the memory of named prepared statements',
+      `${ofBudget('sessionStatements')} for a session, ${ofBudget('sqlStatements')} for a node`,
+      'A further Parse gets 53200, and the session goes on.',
+    ],
   ],
 };
 
