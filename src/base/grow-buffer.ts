@@ -6,7 +6,7 @@ const DOUBLING_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * A buffer of at least `needed` bytes that begins with the first `used` bytes of `old`; the rest is uninitialized.
- * Below 4 KiB it may be a slice of Node's pool.
+ * Below 32 KiB it may be a slice of Node's pool.
  */
 export function growBuffer(old: Buffer, used: number, needed: number, bytes_max = constants.MAX_LENGTH): Buffer {
   const ample = old.length < DOUBLING_BYTES_MAX ? old.length * 2 : Math.ceil(old.length * 1.25);
