@@ -149,3 +149,19 @@ test('random picks that cannot fit into a reply are refused after the first few'
     expect(await client.line(`${line} -10000000`)).toMatch(/^-ERR the reply is too long/);
   expect(text.mock.calls.length).toBeLessThan(5_000);
 });
+
+test.each([0, 3])('a step of SCAN in database %i ends by the bytes of its keys, whatever its COUNT', async (database) => {
+  commandLimit.bytes_max = AMPLE_BYTES;
+  const other = await doors.single();
+  await other.call('SELECT', database);
+  for (let at = 0; at < 1_200; at += 1) await other.call('SET', `long:${at % 2 ? '{a}' : ''}${at}`.padEnd(10_000), 'v');
+  const sizes: number[] = [];
+  let cursor = '0';
+  do {
+    const [next, keys] = (await other.call('SCAN', cursor, 'MATCH', 'long:*', 'COUNT', 1e6)) as [string, string[]];
+    sizes.push(keys.length);
+    cursor = next;
+  } while (cursor !== '0');
+  expect(sizes.reduce((sum, size) => sum + size)).toBe(1_200);
+  expect(Math.max(...sizes)).toBeLessThan(900);
+});

@@ -69,6 +69,10 @@ export class GatheredTexts {
   readonly texts: string[] = [];
   readonly #gathering = new ElementGathering();
 
+  get bytes(): number {
+    return this.#gathering.bytes;
+  }
+
   /** Returns their number. */
   push(text: string): number {
     this.#gathering.hold(0, TEXT_BYTES + text.length);

@@ -6,7 +6,7 @@ import { ReplyGathering, TEXT_BYTES } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { rangesInScope, runOnRanges, runOnSlot, runStep } from '../execution/fan-out.ts';
 import { firstKey } from '../execution/first-key.ts';
-import { formatCursor, parseCursor, type ScanPlace } from '../execution/scan.ts';
+import { formatCursor, parseCursor, type ScanPlace, STEP_BYTES_MAX } from '../execution/scan.ts';
 import {
   COUNT,
   DONE,
@@ -73,6 +73,7 @@ class Scan {
   readonly #keys: string[] = [];
   #place: ScanPlace;
   #tablets = 0;
+  #bytes = 0;
 
   constructor(connection: ClientConnection, place: ScanPlace, options: ScanOptions, reply: PendingReply) {
     this.#connection = connection;
@@ -89,7 +90,8 @@ class Scan {
       this.#finish({ slot: SLOT_COUNT, position: 0 });
       return;
     }
-    if (this.#tablets >= SCAN_TABLETS_MAX.value || this.#keys.length >= this.#options.count) {
+    const hasEnough = this.#keys.length >= this.#options.count || this.#bytes >= STEP_BYTES_MAX.value;
+    if (hasEnough || this.#tablets >= SCAN_TABLETS_MAX.value) {
       this.#finish(this.#place);
       return;
     }
@@ -108,7 +110,10 @@ class Scan {
   }
 
   #take({ keys, next }: Scanned<ScanPlace>, last: number): void {
-    for (const key of keys) this.#keys.push(key);
+    for (const key of keys) {
+      this.#keys.push(key);
+      this.#bytes += TEXT_BYTES + key.length;
+    }
     this.#place = next;
     if (next.slot > last) this.step();
     else this.#finish(next);

@@ -6,13 +6,14 @@
  * Slots are returned whole while there are few keys in them. A slot with many keys (a hash tag in heavy use) is returned in parts:
  *
  * - With 2^52: in stored order. The bits are the number of the leader's bookmark with the next key's name.
- * - Without: in order of the hashes, and those of equal hash together. The bits are the next hash. Each part reads the whole slot.
+ * - Without: in order of the hashes, and those of equal hash together. The bits are the least hash that is left. Each part reads the whole slot.
  *
  * A scan without a bookmark begins the slot again in order of the hashes. That needs no state, so it ends however often leaders change.
  */
 
 import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
+import { GatheredTexts } from '../collections/gathering.ts';
 import { globMatches } from '../keys/glob.ts';
 import { metaKey, metaRangeStart } from '../keys/key-layout.ts';
 import { POSITION_BITS, scanHash } from '../keys/scan-hash.ts';
@@ -32,6 +33,9 @@ export const EXPIRED_PASSED_MAX = threshold('redis.expiredPassed', 256);
 /** The same for whole slots, whose keys are only counted. The look at a slot costs as much as to count `SLOT_LOOK_KEYS`. */
 const EXPIRED_COUNTED_MAX = threshold('redis.expiredCounted', 16_384);
 const SLOT_LOOK_KEYS = 64;
+
+/** A step ends when its keys take so much memory, whatever its COUNT. */
+export const STEP_BYTES_MAX = threshold('redis.scanStepBytes', 4 * 1_048_576);
 
 export interface ScanPlace {
   readonly slot: number;
@@ -69,7 +73,7 @@ export function scanRange(
   count: number,
   filter: ScanFilter,
 ): { keys: string[]; next: ScanPlace } {
-  const keys: string[] = [];
+  const keys = new GatheredTexts();
   let looked = 0;
   let next: ScanPlace | undefined;
   const slots: { slot: number; size: number }[] = [];
@@ -84,14 +88,14 @@ export function scanRange(
     const step = scanSlot(context, slot, position, size, count - looked, filter, keys);
     looked += step.looked;
     next = step.rest >= 0 ? { slot, position: step.rest } : { slot: slot + 1, position: 0 };
-    if (step.rest >= 0 || looked >= count) break;
+    if (step.rest >= 0 || looked >= count || keys.bytes >= STEP_BYTES_MAX.value) break;
     // Fewer slots than asked for are left only at the end of the range.
     if (sizes < count) next = undefined;
   }
   next ??= { slot: last + 1, position: 0 };
   // Only the first step in a slot asks whether it has expired as a whole.
   const isStillInSlot = next.slot === place.slot && place.position !== 0;
-  return { keys, next: keys.length > 0 || isStillInSlot ? next : behindExpiredSlots(context, next, last) };
+  return { keys: keys.texts, next: keys.texts.length > 0 || isStillInSlot ? next : behindExpiredSlots(context, next, last) };
 }
 
 /** Passes over slots all of whose keys have expired. */
@@ -119,7 +123,7 @@ function scanSlot(
   size: number,
   wanted: number,
   filter: ScanFilter,
-  keys: string[],
+  keys: GatheredTexts,
 ): { looked: number; rest: number } {
   if (position === 0 && size <= WHOLE_SLOT_KEYS_MAX.value) {
     context.keyspace.scanSlot(slot, (key, value) => {
@@ -131,18 +135,19 @@ function scanSlot(
   const step = scanInStoredOrder(context, { slot, position }, wanted, filter, keys);
   if (step !== undefined) return step;
   const hash_min = position < POSITION_RANGE ? position : 0;
-  const entries: { key: string; hash: number; passes: boolean }[] = [];
+  // Hashes are spread evenly, so a part of their range has that part of the keys, and no others need to be held.
+  const hashEnd = hash_min + Math.ceil(POSITION_RANGE * Math.max(wanted / size, 1 / PARTS_MAX));
+  let [looked, rest] = [0, POSITION_RANGE];
   context.keyspace.scanSlot(slot, (key, value) => {
     const hash = scanHash(key);
-    if (hash >= hash_min) entries.push({ key, hash, passes: passes(filter, key, value) });
+    if (hash >= hashEnd) rest = Math.min(rest, hash);
+    else if (hash >= hash_min) {
+      looked += 1;
+      if (passes(filter, key, value)) keys.push(key);
+    }
     return true;
   });
-  entries.sort((a, b) => a.hash - b.hash);
-  let end = Math.min(entries.length, Math.max(wanted, Math.ceil(size / PARTS_MAX), 1));
-  // Keys of equal hash stay together: the cursor cannot tell them apart.
-  while (end > 0 && end < entries.length && entries[end]?.hash === entries[end - 1]?.hash) end += 1;
-  for (const entry of entries.slice(0, end)) if (entry.passes) keys.push(entry.key);
-  return { looked: end, rest: entries[end]?.hash ?? -1 };
+  return { looked, rest: rest === POSITION_RANGE ? -1 : rest };
 }
 
 /** Undefined when the step has to go in order of the hashes. */
@@ -151,7 +156,7 @@ function scanInStoredOrder(
   { slot, position }: ScanPlace,
   wanted: number,
   filter: ScanFilter,
-  keys: string[],
+  keys: GatheredTexts,
 ): { looked: number; rest: number } | undefined {
   const { keyspace } = context;
   const { bookmarks } = keyspace;
@@ -163,7 +168,7 @@ function scanInStoredOrder(
   const count = Math.max(wanted, bookmarks.partKeys_min(slot, term));
   let [looked, passed, rest] = [0, 0, -1];
   const visit = (key: string, value?: Buffer): boolean => {
-    if (looked >= count || passed >= count + EXPIRED_PASSED_MAX.value) {
+    if (hasEnough(keys, looked, passed, count)) {
       rest = POSITION_RANGE + bookmarks.add(slot, term, { from: metaKey(slot, key), previous });
       return false;
     }
@@ -183,14 +188,14 @@ export function scanDatabase(
   count: number,
   filter: ScanFilter,
 ): { keys: string[]; next: number } {
-  const keys: string[] = [];
+  const keys = new GatheredTexts();
   let looked = 0;
   let previous = -1;
   let next = 0;
   let passed = 0;
   const visit = (key: string, value?: Buffer): boolean => {
     const hash = scanHash(key);
-    if ((looked >= count || passed >= count + EXPIRED_PASSED_MAX.value) && hash !== previous) next = hash;
+    if (hasEnough(keys, looked, passed, count) && hash !== previous) next = hash;
     else if (value !== undefined && passes(filter, key, value)) keys.push(key);
     if (value === undefined) passed += 1;
     else looked += 1;
@@ -203,7 +208,12 @@ export function scanDatabase(
     metaRangeStart(context.slot, Math.min(position, POSITION_RANGE)),
     visit,
   );
-  return { keys, next };
+  return { keys: keys.texts, next };
+}
+
+/** `passed`: keys that have expired. */
+function hasEnough(keys: GatheredTexts, looked: number, passed: number, count: number): boolean {
+  return looked >= count || passed >= count + EXPIRED_PASSED_MAX.value || keys.bytes >= STEP_BYTES_MAX.value;
 }
 
 function passes(filter: ScanFilter, key: string, value: Buffer): boolean {
