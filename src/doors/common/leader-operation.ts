@@ -94,15 +94,17 @@ export function completeWithoutResult(operation: LeaderOperation, access: Leader
   }
 }
 
-/** Sends `request` to the door's `service` on the node that leads, and ends the operation with what comes back. */
+/** Sends `request` to the door's `service` on the node that leads, and ends the operation with what comes back, after `onReturn`. */
 export function sendToLeader(
   operation: LeaderOperation,
   access: LeaderAccess,
   node: NodeId,
   service: number,
   request: Buffer,
+  onReturn?: () => void,
 ): void {
   access.router.call(node, service, request, (reply, sent) => {
+    onReturn?.();
     if (reply !== null) takeAnswer(operation, access, reply);
     else if (sent) loseOutcome(operation, access);
     else tryAgain(operation, access);

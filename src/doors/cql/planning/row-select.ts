@@ -15,6 +15,10 @@ export class RowSelect implements RowOwner {
     this.#sink = sink;
   }
 
+  get isAbandoned(): boolean {
+    return this.#sink.isAbandoned === true;
+  }
+
   /** Throws what is wrong with the values. */
   start(services: RowServices, at: Evaluation): void {
     const { read, slot } = this.#plan.rowRead(at);

@@ -66,6 +66,10 @@ class Part implements RowOwner {
     this.after = after;
   }
 
+  get isAbandoned(): boolean {
+    return this.#whole.isAbandoned;
+  }
+
   rowsDone(operation: RowOperation): void {
     this.#whole.partRead(this, operation);
   }
@@ -120,6 +124,10 @@ export class PagedRead {
     this.#bytes_max = (isSearch ? PAGES_OF_SEARCH : 1) * PAGE_BYTES_MAX.value;
     // Several partitions have a row or two each as a rule, unless they have filled a page. Of tablets the first may fill it.
     this.#ahead_min = (isSearch || reads.length > 1) && from === null ? AHEAD_MAX.value : 1;
+  }
+
+  get isAbandoned(): boolean {
+    return this.#owner.isAbandoned === true;
   }
 
   start(): void {
@@ -187,7 +195,7 @@ export class PagedRead {
   partRead(part: Part, operation: RowOperation): void {
     if (this.#isOver) return;
     const { page, ending } = operation;
-    const error = this.#owner.isAbandoned ? clientGone() : operation.error;
+    const error = this.isAbandoned ? clientGone() : operation.error;
     if (ending === Ending.regroup) {
       this.#regroup(part);
       return;

@@ -27,6 +27,8 @@ export const Woken = { deletions: 'cql_deletions', viewBuild: 'cql_view_build' }
 
 /** As it is sent to another node. */
 export interface ForwardableOperation extends LeaderOperation {
+  /** It is a read that nobody waits for. */
+  readonly isAbandoned: boolean;
   readonly command: RowCommand;
   /** Ends a read that could not be encoded or decoded. Throws the error for other commands. */
   failByDefect(error: unknown): void;

@@ -15,7 +15,15 @@ import {
   type Transaction,
 } from '../../../tablet/operation.ts';
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
-import { CqlError, changedMeanwhile, ErrorCode, invalidRequest, readOnlyError, type WriteType } from '../errors.ts';
+import {
+  CqlError,
+  changedMeanwhile,
+  clientGone,
+  ErrorCode,
+  invalidRequest,
+  readOnlyError,
+  type WriteType,
+} from '../errors.ts';
 import type { BatchPart, BatchWrite, RowCommand, RowPage, RowWrite, WriteResult } from '../rows/commands.ts';
 import { leaderStamp } from '../rows/leader-stamp.ts';
 import { LongKeys } from '../rows/long-keys.ts';
@@ -38,6 +46,8 @@ import { applyDelivery, type Queued } from './views/queue.ts';
 import { QueuingTransaction } from './views/queuing-transaction.ts';
 
 export interface RowOwner {
+  /** Nobody waits for the rows of a read any more. */
+  readonly isAbandoned?: boolean;
   /** `page`, `result` or `error` of the operation is set. Called once. */
   rowsDone(operation: RowOperation): void;
 }
@@ -118,7 +128,16 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     );
   }
 
+  get isAbandoned(): boolean {
+    return this.command.kind === 'read' && this.#owner.isAbandoned === true;
+  }
+
   submit(): void {
+    if (this.isAbandoned) {
+      this.error = clientGone();
+      this.finish(Ending.refused);
+      return;
+    }
     const { router, slots } = this.#services;
     const section = this.retryUntil_ms === 0 ? undefined : slots.sectionOf(this.slot);
     if (section === undefined || fits(this.command, section)) router.submit(this);
