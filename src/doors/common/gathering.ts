@@ -48,6 +48,12 @@ export class Gathering {
     this.#bytes -= bytes;
   }
 
+  /** As `add` or `release`, to so many bytes in all. */
+  resize(bytes: number): void {
+    if (bytes > this.#bytes) this.add(bytes - this.#bytes);
+    else this.release(this.#bytes - bytes);
+  }
+
   clear(): void {
     this.release(this.#bytes);
   }
@@ -56,7 +62,7 @@ export class Gathering {
 /**
  * The answers of a process that grow over several turns. When they crowd their share, one of them has the lead and goes on up to its own
  * limit. The others give back what they hold and begin anew later, so none waits with memory that another one needs.
- * Those that cannot begin anew are refused instead.
+ * Those that cannot begin anew are refused instead, unless they can hand over what they have, as a run for another node does.
  */
 export class AnswerShare {
   /** Tests lower it. */

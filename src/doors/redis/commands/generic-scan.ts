@@ -26,7 +26,7 @@ import { writeTree } from '../protocol/reply-tree.ts';
 import { Constant, ReplyForm, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { slotOfString } from '../protocol/slot.ts';
-import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
 import type { KeyCounts } from '../server/info.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 import { flushSlots, keyNear, listKeys, scanOwnDatabase } from './internal.ts';
@@ -190,7 +190,7 @@ export const keys = {
     const ranges = rangesInScope(connection)
       .filter((range) => slot === undefined || (range.first <= slot && slot <= range.last))
       .map((range) => (slot === undefined ? range : { first: slot, last: slot }));
-    keysIn(connection.door, ranges, pattern).then(
+    keysIn(connection, ranges, pattern).then(
       (found) => reply.finishMerged(merging, connection.resp3, () => writeTree(merging, found)),
       (failure: unknown) => reply.finishError(changeErrorText(failure)),
     );
@@ -198,14 +198,18 @@ export const keys = {
 } as const satisfies CommandSpec;
 
 /** One range after the other, since each may have as many keys as a command can hold. Rejects with `ReplyError`. */
-async function keysIn(door: DoorServices, ranges: readonly SlotRange[], pattern: string): Promise<string[]> {
+async function keysIn(client: ClientConnection, ranges: readonly SlotRange[], pattern: string): Promise<string[]> {
+  const { door } = client;
   const call = { name: '@KEYS', form: KEY_LIST, args: [pattern, String(KEYS_MAX)] };
   const gathering = new ReplyGathering();
   const found: string[] = [];
   try {
     for (const range of ranges) {
+      if (client.isGone) throw replyError(ErrorText.clientGone);
       const lists = await new Promise<readonly (readonly string[])[]>((resolve, reject) =>
-        runOnRanges(door, [range], call, (all, error) => (error === undefined ? resolve(all) : reject(replyError(error)))),
+        runOnRanges(door, [range], call, (all, error) =>
+          error === undefined ? resolve(all) : reject(replyError(error)),
+        ),
       );
       for (const key of lists.flat()) {
         gathering.add(TEXT_BYTES + key.length);
@@ -296,7 +300,8 @@ export const randomkey = {
         const drawn = drawKey(all, (total) => door.prng.below(total));
         if (error !== undefined) reply.finishError(error);
         else if (drawn !== undefined || all.every(({ count }) => count === 0)) finish(drawn);
-        else firstKey(door, ranges).then(finish, (failure: unknown) => reply.finishError(changeErrorText(failure)));
+        else
+          firstKey(connection, ranges).then(finish, (failure: unknown) => reply.finishError(changeErrorText(failure)));
       },
     );
   },

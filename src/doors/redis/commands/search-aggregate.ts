@@ -16,8 +16,8 @@ import { changesAll } from './scripting.ts';
 import { open, openInDatabase, shared, wordsFrom } from './search.ts';
 import { allMatchesInDatabase } from './search-steps.ts';
 
-function isConnected({ door, id }: ClientConnection): () => boolean {
-  return () => door.clients.get(id) !== undefined;
+function isConnected(connection: ClientConnection): () => boolean {
+  return () => !connection.isGone;
 }
 
 function parse(request: Request): AggregateRequest {
@@ -28,8 +28,8 @@ function parse(request: Request): AggregateRequest {
 
 async function replyTo(connection: ClientConnection, plan: Plan, cursor?: CursorOptions): Promise<Buffer> {
   const { door, resp3 } = connection;
-  const run = new AggregateRun(door, plan, (search) =>
-    allMatches({ door }, search, search === plan.search ? plan.reduction?.words : undefined),
+  const run = new AggregateRun(door, plan, (search, isAwaited) =>
+    allMatches({ door }, search, isAwaited, search === plan.search ? plan.reduction?.words : undefined),
   );
   if (cursor !== undefined) return door.cursors.open(run, cursor, connection, isConnected(connection));
   return (await run.page({ resp3 }, isConnected(connection))).reply;

@@ -12,6 +12,7 @@
  * 6. While the client does not read its replies, no request is taken but the socket is read, up to the limit of the query buffer: many
  *    clients send a whole pipeline before they read.
  * 7. Otherwise it is read only while its requests fit into the node's window (common/request-window.ts).
+ * 8. Once it is closed, the reads that it has taken end early, and its writes are still done (order/lane.ts).
  */
 
 import type { Socket } from 'node:net';
@@ -157,7 +158,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
     this.lastActive_ms = now_ms;
     const configuration = host.door.configuration;
     this.#parser = new RespParser(configuration);
-    this.order = new CommandOrder(host.door.executor, kind === 'cluster');
+    this.order = new CommandOrder(host.door.executor, kind === 'cluster', this);
     this.#authentication = new Authentication(host.door, socket);
     this.#beNobody();
     this.#transaction = new TransactionState(this);
@@ -201,6 +202,10 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
 
   get noLoopId(): number {
     return this.tracked?.options.noLoop ? this.id : 0;
+  }
+
+  get isGone(): boolean {
+    return this.#state.isClosed;
   }
 
   get queuedCount(): number {
@@ -803,6 +808,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
       this.#beNobody();
       return;
     }
+    this.order.hurry();
     const authentication = this.#authentication;
     if (!authentication.refresh() || this.#subscriptions?.areAllowed(authentication.permissions) === false)
       this.closeAfterReplies();
@@ -866,5 +872,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
     this.#host.lobby.leave(this);
     this.#host.memory.window.leave(this.#share);
     this.#host.closed(this);
+    // A lane may be waiting for this client to read.
+    this.door.clock.endOfTurn(() => this.order.startGathered());
   }
 }

@@ -54,6 +54,8 @@ export interface OperationRun extends Waiter {
   admits(operation: CommandOperation, term: number): boolean;
   /** At the end of `execute`. It may refuse the operation, as a write would. */
   evaluated(operation: CommandOperation, transaction: Transaction, hasPublished: boolean): void;
+  /** It is a read that is not evaluated, since its client has gone. */
+  skipped(operation: CommandOperation): void;
   /** One was refused, or what was evaluated has been dropped. */
   dropped(): void;
   /** The next so many that have yet to start. */
@@ -74,6 +76,7 @@ export const OTHER_SLOT = 5;
 export const REFUSED = 6;
 /** Out of `execute`, for a command that must not be evaluated before an earlier one. */
 const OUT_OF_ORDER = new RefusedError('an earlier command has to come first', Outcome.notLeader);
+const DROPPED = Buffer.from(`-${ErrorText.clientGone}\r\n`);
 /** A script that touches another first key each time it is run. */
 const SLOT_CHANGES_MAX = 4;
 /** Room comes with what the disks write; that can take longer than an election. */
@@ -185,6 +188,16 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     return !this.command.isWrite && !this.command.isScript;
   }
 
+  get isDroppable(): boolean {
+    return this.command.isReadOnly && this.isPureRead && !this.mayPublish;
+  }
+
+  drop(): void {
+    this.ending = REFUSED;
+    this.replyForm = ReplyForm.bytes;
+    this.replyBuffer = DROPPED;
+  }
+
   get hasManySlots(): boolean {
     const { spec, singleKeyIndex } = this.command;
     if (singleKeyIndex !== 0) return false;
@@ -238,12 +251,19 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   submit(): void {
     this.ending = Ending.done;
     this.#hasWaitedForTablet = false;
+    if (this.owner.requester?.isGone === true && this.isDroppable) this.#skip();
     // A window has asked `fitsWindow`, and does not wait for a step.
-    if (this.lane !== undefined && (this.ticket !== 0 || this.mark !== UNMARKED)) this.#route();
+    else if (this.lane !== undefined && (this.ticket !== 0 || this.mark !== UNMARKED)) this.#route();
     else if ((this.retryUntil_ms !== 0 || this.lane !== undefined) && this.#spansTablets()) this.#regroup();
     else if (this.#waitsForEviction()) this.#executor.clock.after(RETRY_DELAY_MS, () => this.submit());
     else if (this.command.isScript) this.#submitScript();
     else this.#route();
+  }
+
+  #skip(): void {
+    this.run?.skipped(this);
+    this.drop();
+    this.finish();
   }
 
   /** On the node of its client, and before it starts: a refusal by its leader could come behind a later command. */

@@ -111,6 +111,11 @@ export class SplitRead implements Whole, ReplyOwner {
   #attempt(done: () => void): void {
     const { executor } = this.#command;
     this.#divide();
+    if (this.requester.isGone === true) {
+      for (const operation of this.#operations) operation.drop();
+      done();
+      return;
+    }
     this.#attempts += 1;
     const attempt = new ReadAttempt(executor, this.#operations, guardOf(this.#attempts), (missed) => {
       if (missed === undefined) done();

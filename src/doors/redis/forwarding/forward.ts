@@ -3,6 +3,7 @@
  * leader's side is run-server.ts. If the replies of writes are lost, lost-replies.ts finds out what became of them.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
@@ -45,6 +46,8 @@ interface SentRun {
 
 /** Run numbers have 48 bits. */
 const RUN_NUMBER_MAX = 2 ** 48 - 1;
+/** For so long a run waits for its client to read. It takes room at its leader meanwhile, and counts among the steps under way. */
+const RESTING_MS_MAX = threshold('redis.restingRun', 1_000);
 
 export class Forwarder implements RunSender {
   readonly #context: ForwardContext;
@@ -82,7 +85,7 @@ export class Forwarder implements RunSender {
   }
 
   #takeReplies(run: SentRun, bytes: Buffer | null): void {
-    const { node, steps, place } = run;
+    const { node, steps } = run;
     const replies = bytes === null ? undefined : new RepliesReader(bytes);
     if (replies?.hasNext !== true) {
       const rest = steps.slice(run.answered);
@@ -90,7 +93,7 @@ export class Forwarder implements RunSender {
       // A write may still wait there for the disk, and must not run after what its client sends next.
       if (hasWrites) this.#context.router.cancelCalls?.(node);
       // The leader may have stopped until the next piece is asked for, with the flight's later runs behind this one.
-      if (rest.length > 1) this.#callUntilSent(node, encodeAbandon(place), () => undefined);
+      if (rest.length > 1) this.#abandon(run);
       for (const step of rest) {
         if (hasWrites) this.#lose(run, run.answered++);
         else this.#end(step, Ending.unknown);
@@ -105,8 +108,31 @@ export class Forwarder implements RunSender {
       if (ending === Ending.unknown) this.#lose(run, run.answered);
       else this.#end(step, ending);
     }
-    if (run.answered < steps.length)
-      this.#callUntilSent(node, encodeMore(replies.rest), (more) => this.#takeReplies(run, more));
+    if (run.answered < steps.length) this.#askForRest(run, replies.rest);
+  }
+
+  /** Fetches the next piece of replies, as far as the client has use for them. */
+  #askForRest(run: SentRun, rest: number, rested_ms = 0): void {
+    const { router, clock } = this.#context;
+    const { node, steps, place } = run;
+    const isGone = steps[run.answered]?.owner.requester?.isGone === true;
+    const isTold = isGone && hasVersion(router.view(), ClusterVersion.v0_7);
+    // Others wait for a claim.
+    if (place.ticket === 0 && place.origin?.isResting === true) {
+      if (rested_ms >= RESTING_MS_MAX.value) this.#takeBack(run);
+      else clock.after(RETRY_DELAY_MS, () => this.#askForRest(run, rest, rested_ms + RETRY_DELAY_MS));
+    } else if (isGone && !isTold && mayBeTakenBack(run)) this.#takeBack(run);
+    else this.#callUntilSent(node, encodeMore(rest, isTold), (more) => this.#takeReplies(run, more));
+  }
+
+  /** The reads that have no reply yet return to their lane. */
+  #takeBack(run: SentRun): void {
+    this.#abandon(run);
+    for (const step of run.steps.slice(run.answered)) tryAgain(step, this.#context);
+  }
+
+  #abandon({ node, place }: SentRun): void {
+    this.#callUntilSent(node, encodeAbandon(place), () => undefined);
   }
 
   #lose({ steps, numbered }: SentRun, index: number): void {
@@ -130,6 +156,11 @@ export class Forwarder implements RunSender {
     else if (ending === Ending.overloaded || ending === Ending.unavailable) step.end(ending);
     else if (!step.answered(ending, step.replyBuffer)) completeWithoutResult(step, this.#context, Outcome.unknown);
   }
+}
+
+/** Runs without a lane share one name, so none of them can be abandoned alone. */
+function mayBeTakenBack({ steps, answered, place }: SentRun): boolean {
+  return place.lane !== 0 && steps.slice(answered).every((step) => step.isDroppable);
 }
 
 function isRepeatable(step: Forwarded): boolean {

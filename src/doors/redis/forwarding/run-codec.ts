@@ -6,6 +6,7 @@
  * Flags:    1 following, 2 NO-TOUCH, 4 marked, 8 numbered: its leader records receipts
  * Command:  slot u16 (0x8000 RESP3) | term u48 | epoch of the database map u32 | offsets u32 | (offset u32)* | bytes up to the last offset
  * More:     5 | rest u32
+ * Gone:     9 | rest u32, from cluster version 7 on: as More, but its client has gone and needs no reads
  * Abandon:  6 | lane u32 | position u32
  * Replies:  rest u32 (0 when these are the last) | mark | (ending and shape u8 | nothing, a u32, or length u32 and bytes)*
  * Mark:     life u32 | count u48
@@ -19,7 +20,7 @@ import { Constant, ReplyForm, type ReplyHolder, replyBytes } from '../protocol/r
 import { Request } from '../protocol/request.ts';
 
 /** The first byte. */
-export const RunAsk = { run: 4, more: 5, abandon: 6, inquire: 7, inquireWithReading: 8 } as const;
+export const RunAsk = { run: 4, more: 5, abandon: 6, inquire: 7, inquireWithReading: 8, gone: 9 } as const;
 const Flag = { following: 1, noTouch: 2, marked: 4, numbered: 8 } as const;
 const RESP3 = 0x8000;
 const RUN_HEADER_BYTES = 30;
@@ -132,8 +133,8 @@ export function decodeRun(bytes: Buffer): DecodedRun | undefined {
   };
 }
 
-export function encodeMore(rest: number): Buffer {
-  const bytes = Buffer.alloc(5, RunAsk.more);
+export function encodeMore(rest: number, isGone = false): Buffer {
+  const bytes = Buffer.alloc(5, isGone ? RunAsk.gone : RunAsk.more);
   put32(bytes, 1, rest);
   return bytes;
 }

@@ -22,7 +22,7 @@ import { ServedRun } from './served-run.ts';
 
 type Respond = (reply: Uint8Array) => void;
 
-/** The sender asks for further replies as soon as it has got a piece, which may be one value of 512 MB. */
+/** The sender asks for further replies within a second of getting a piece, which may be one value of 512 MB. */
 const REST_TIMEOUT_MS = 30_000;
 
 export class RunServer {
@@ -45,6 +45,7 @@ export class RunServer {
     this.#executor.router.serve(Service.redisCommand, (from, request, respond) => {
       if (request[0] === RunAsk.run) this.#executor.router.inBatch(() => this.#serveRun(from, request, respond));
       else if (request[0] === RunAsk.more) this.#answer(this.#takeRest(decodeMore(request)), respond);
+      else if (request[0] === RunAsk.gone) this.#serveGone(request, respond);
       else if (request[0] === RunAsk.abandon) this.#serveAbandon(from, request, respond);
       else if (request[0] === RunAsk.inquire || request[0] === RunAsk.inquireWithReading)
         this.#serveInquiry(from, request, respond);
@@ -60,6 +61,12 @@ export class RunServer {
       this.#executor.statistics.forwardedIn += answered.length;
       respond(encodeReplies(answered, 0, this.#executor.marks.own));
     } else this.#answer(run && this.#accept(from, run, answered), respond);
+  }
+
+  #serveGone(request: Buffer, respond: Respond): void {
+    const run = this.#takeRest(decodeMore(request));
+    run?.dropReads();
+    this.#answer(run, respond);
   }
 
   #serveAbandon(from: NodeId, request: Buffer, respond: Respond): void {

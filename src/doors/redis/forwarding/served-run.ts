@@ -1,8 +1,15 @@
-/** A run of commands that another node has forwarded: evaluates them in their order, and hands their replies over together. */
+/**
+ * A run of commands that another node has forwarded: evaluates them in their order, and hands their replies over together.
+ *
+ * Long replies count among the node's answers until they are handed over. A run never waits for room there: without any, it hands over
+ * what it has and goes on when it is asked again. So it depends on its sender alone, and run-server.ts abandons it if that stays silent.
+ */
 
+import { unreachable } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
+import { answerShare, type GatheringLimit, LastingGathering, LONG_BYTES } from '../../common/gathering.ts';
 import type { Executor } from '../execution/executor.ts';
 import { CommandOperation, type OperationRun, WhenElsewhere } from '../execution/operation.ts';
 import type { ArrivedLane, ArrivedRun } from '../order/arrivals.ts';
@@ -17,6 +24,11 @@ const PIECE_BYTES = threshold('redis.runReplyBytes', 2 * 1_048_576, 8);
 /** Nothing more is evaluated while so many pieces wait to be asked for. */
 const PIECES_AHEAD_MAX = 2;
 
+const NEVER_REFUSED: GatheringLimit = {
+  bytes_max: Number.POSITIVE_INFINITY,
+  refusal: () => unreachable('a run stops evaluating instead of being refused'),
+};
+
 /** For a newer node's command: it was not executed, and asking again would not help. */
 const UNKNOWN_COMMAND = Buffer.from('-ERR this node does not know the command yet\r\n');
 
@@ -27,6 +39,7 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   readonly node: NodeId;
   readonly noTouch: boolean;
   readonly noLoopId: number;
+  isGone = false;
   readonly #executor: Executor;
   readonly #run: DecodedRun;
   readonly #lane: ArrivedLane;
@@ -41,6 +54,11 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   #started = 0;
   #finished = 0;
   #replyBytes = 0;
+  /** From when its replies are long. */
+  #gathering: LastingGathering | undefined;
+  /** It has stopped evaluating until its replies are taken, however few they are. */
+  #lacksRoom = false;
+  #isAbandoned = false;
   #isEvaluating = false;
   #isInBacklog = false;
   /** The waits for one piece of replies share a deadline. */
@@ -69,8 +87,11 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     this.#flight = lane.runs;
     this.#flight.push(this);
     this.#makeOperations(table);
-    for (const [index, reply] of answered.entries())
-      Object.assign(this.#operations[index] as CommandOperation, reply).finish();
+    for (const reply of answered) {
+      const operation = Object.assign(this.#operations[this.#started++] as CommandOperation, reply);
+      operation.finish();
+      this.#weigh(operation);
+    }
   }
 
   get laneId(): number {
@@ -120,8 +141,20 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     return from === this.node && lane === this.#run.lane && position === this.#run.position;
   }
 
+  /** Its client has gone. */
+  dropReads(): void {
+    this.isGone = true;
+    for (const operation of this.#operations.slice(0, this.#started)) {
+      if (!operation.done || !operation.isDroppable) continue;
+      operation.drop();
+      this.#weigh(operation);
+    }
+  }
+
   /** Nobody asks for the rest. */
   abandon(): void {
+    this.#isAbandoned = true;
+    this.#gathering?.close();
     this.#operations = [];
     this.#started = 0;
     this.nextTurn();
@@ -145,12 +178,17 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   #evaluate(): boolean {
     const { turn } = this.#executor;
     const operations = this.#operations;
+    this.#lacksRoom = false;
     // It may have been parked.
     if (this.#started > 0) this.#weigh(operations[this.#started - 1] as CommandOperation);
     if (this.#awaitsBacklog()) return false;
     while (this.#started === 0 || !operations[this.#started - 1]?.isParked) {
       if (this.#started === operations.length) return true;
       if (this.#replyBytes >= PIECES_AHEAD_MAX * PIECE_BYTES.value) break;
+      if (this.#gathering !== undefined && !this.#hasRoom(this.#gathering)) {
+        this.#lacksRoom = true;
+        break;
+      }
       if (turn.isSpent) {
         turn.wait(this);
         break;
@@ -162,9 +200,15 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     return false;
   }
 
+  #hasRoom(gathering: LastingGathering): boolean {
+    // What is evaluated ahead stays until the client has read the piece before it.
+    if (this.#take === undefined) return answerShare.letsRest(gathering);
+    return this.#replyBytes < LONG_BYTES.value || !answerShare.isCrowded;
+  }
+
   #awaitsBacklog(): boolean {
     // Others wait for a claim, and it lapses unless it is used.
-    if (this.#run.ticket !== 0 || !this.#operations[this.#started]?.isPureRead) return false;
+    if (this.#run.ticket !== 0 || this.isGone || !this.#operations[this.#started]?.isPureRead) return false;
     if (this.#isInBacklog) return true;
     const { router, clock, deadline_ms } = this.#executor;
     const backlog = router.replyBacklog?.(this.node);
@@ -183,6 +227,8 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   #weigh(operation: CommandOperation): void {
     this.#replyBytes += operation.replyBytes - operation.weight;
     operation.weight = operation.replyBytes;
+    if (this.#replyBytes >= LONG_BYTES.value) this.#gathering ??= new LastingGathering(NEVER_REFUSED);
+    this.#gathering?.resize(this.#replyBytes);
   }
 
   /** Of its whole flight: commands that came in different packets are in different runs. */
@@ -215,6 +261,13 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
       else if (index < this.#lastWrite) this.#receipts.carry(index, operation, transaction);
     }
     this.#lane.evaluated(position);
+    // It has waited in the router.
+    if (!this.#isEvaluating && !this.#isAbandoned) this.#weigh(operation);
+  }
+
+  /** What follows it may be evaluated, unless something before it was not. */
+  skipped(operation: CommandOperation): void {
+    if (this.admits(operation, operation.term)) this.#lane.evaluated(operation.position);
   }
 
   dropped(): void {
@@ -226,7 +279,8 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     if (this.#isEvaluating || take === undefined) return;
     const operations = this.#operations;
     while (this.#finished < this.#started && operations[this.#finished]?.done) this.#finished += 1;
-    if (this.#finished === 0 || (this.#finished < operations.length && this.#replyBytes < PIECE_BYTES.value)) return;
+    if (this.#finished === 0) return;
+    if (this.#finished < operations.length && this.#replyBytes < PIECE_BYTES.value && !this.#lacksRoom) return;
     this.#take = undefined;
     take(this.#cutPiece(), this.#operations.length === 0);
   }
@@ -243,6 +297,8 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     this.#operations = count === operations.length ? [] : operations.splice(count);
     this.#started -= count;
     this.#finished -= count;
+    if (this.#operations.length === 0) this.#gathering?.close();
+    else this.#gathering?.resize(this.#replyBytes);
     return operations;
   }
 }

@@ -3,7 +3,7 @@
  * may be under way together, since their way keeps their order; a command of another kind waits until they are answered.
  */
 import type { Configuration } from '../server/configuration.ts';
-import { Lane, type LaneContext, type LaneStep } from './lane.ts';
+import { Lane, type LaneClient, type LaneContext, type LaneStep } from './lane.ts';
 
 export const Effect = {
   /** On the connection only, or none. */
@@ -28,6 +28,7 @@ export class CommandOrder {
   isAcrossTablets: boolean | undefined;
   readonly #context: OrderContext;
   readonly #spansTablets: () => boolean;
+  readonly #client: LaneClient;
   /** Of the commands that are not answered yet. */
   #underWay: Effect = Effect.none;
   /** The lane of each slot, where each tablet has one. Fixed while steps are under way, also when tablets are split or merged. */
@@ -42,7 +43,8 @@ export class CommandOrder {
    * `isRedirected`: the client follows MOVED and repeats after TRYAGAIN. Its flights span tablets, at the price that a step may fail
    * when a leader moves. Other clients are spared that; on a single node no leader moves.
    */
-  constructor(context: OrderContext, isRedirected: boolean) {
+  constructor(context: OrderContext, isRedirected: boolean, client: LaneClient) {
+    this.#client = client;
     this.#context = context;
     this.#spansTablets = () => isRedirected || context.topology.view().nodes.length === 1;
   }
@@ -97,6 +99,12 @@ export class CommandOrder {
     if (this.#tabletLanes !== undefined) for (const lane of this.#tabletLanes.values()) lane.advance();
   }
 
+  /** The client's rights may have changed. Reads that were admitted before must not see what is written at a time of its choice. */
+  hurry(): void {
+    this.#lane?.hurry();
+    if (this.#tabletLanes !== undefined) for (const lane of this.#tabletLanes.values()) lane.hurry();
+  }
+
   submit(step: LaneStep): void {
     const context = this.#context;
     if (this.#underWay === Effect.none) {
@@ -105,7 +113,7 @@ export class CommandOrder {
     }
     const tablet = this.#layout?.[step.slot] ?? -1;
     if (tablet < 0) {
-      this.#lane ??= new Lane(context, this.#spansTablets);
+      this.#lane ??= new Lane(context, this.#spansTablets, this.#client);
       this.#lastLane = this.#lane;
       this.#lane.add(step);
       return;
@@ -113,7 +121,7 @@ export class CommandOrder {
     this.#tabletLanes ??= new Map();
     let lane = this.#tabletLanes.get(tablet);
     if (lane === undefined) {
-      lane = new Lane(context, this.#spansTablets);
+      lane = new Lane(context, this.#spansTablets, this.#client);
       this.#tabletLanes.set(tablet, lane);
     }
     this.#lastLane = lane;

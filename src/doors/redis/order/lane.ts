@@ -12,6 +12,7 @@
  * 2. Nothing starts while a step waits for a leader or the disk, or after one has returned, until the whole flight is back.
  * 3. A step starts again only if no later one can have changed anything; otherwise it fails. Later reads are repeated behind it.
  * 4. The parts of a split read start in one window, or under one mark. Otherwise it is read anew, with nothing else under way.
+ * 5. The reads of a client that has gone are dropped: between two flights, or as steps that end without effect. Its other steps go on.
  *
  * The order rests on these alone. A leader that refuses what follows a refused step (arrivals.ts) only makes the failure of 3 rare.
  */
@@ -66,6 +67,12 @@ export interface LaneContext extends WindowContext {
   nextLaneId(): number;
 }
 
+export interface LaneClient {
+  readonly isGone: boolean;
+  /** It has to read its replies first. `advance` follows when it has, or is gone. */
+  readonly awaitsClient: boolean;
+}
+
 export class Lane implements Waiter, WindowOwner {
   /** The messages of the last step that this node has evaluated. */
   publication: Publication | undefined;
@@ -75,11 +82,14 @@ export class Lane implements Waiter, WindowOwner {
   waitsForTurn = false;
   readonly #context: LaneContext;
   readonly #spansTablets: () => boolean;
+  readonly #client: LaneClient;
   #id: number;
   /** Counts the steps that were sent to other nodes. */
   #position = 0;
   #head: Step | undefined;
   #tail: Step | undefined;
+  /** The last step that is not droppable. */
+  #lastNeeded: Step | undefined;
   /** All steps before it have been started. */
   #next: Step | undefined;
   #flightSize = 0;
@@ -105,9 +115,14 @@ export class Lane implements Waiter, WindowOwner {
   #isAdvancing = false;
   /** `advance` runs. */
   #isStarting = false;
+  /** Its client has gone, and no read has been queued since they were dropped. */
+  #hasDroppedReads = false;
+  /** It does not rest until it is empty. */
+  #isHurried = false;
 
   /** `spansTablets`: whether a flight may go to several tablets that this node leads. */
-  constructor(context: LaneContext, spansTablets: () => boolean) {
+  constructor(context: LaneContext, spansTablets: () => boolean, client: LaneClient) {
+    this.#client = client;
     this.#context = context;
     this.#spansTablets = spansTablets;
     this.#id = context.nextLaneId();
@@ -117,14 +132,30 @@ export class Lane implements Waiter, WindowOwner {
     return this.#id;
   }
 
+  /** Its client is behind with reading, so further replies would only pile up. A write is not kept waiting for that. */
+  get isResting(): boolean {
+    return this.#lastNeeded === undefined && this.#client.awaitsClient && !this.#client.isGone && !this.#isHurried;
+  }
+
+  hurry(): void {
+    if (this.#head === undefined) return;
+    this.#isHurried = true;
+    this.#context.clock.endOfTurn(() => this.advance());
+  }
+
   /** More may be added in this turn: `advance` has to follow. */
   add(step: LaneStep): void {
     step.lane = this;
+    this.#append(step);
+    if (this.#spansTablets()) this.advance();
+  }
+
+  #append(step: Step): void {
     if (this.#tail === undefined) this.#head = step;
     else this.#tail.nextStep = step;
     this.#tail = step;
     this.#next ??= step;
-    if (this.#spansTablets()) this.advance();
+    if (step.isDroppable !== true) this.#lastNeeded = step;
   }
 
   /** Puts `added` next, behind the step that is being started. */
@@ -134,6 +165,7 @@ export class Lane implements Waiter, WindowOwner {
     added.nextStep = step.nextStep;
     step.nextStep = added;
     if (step === this.#tail) this.#tail = added;
+    if (step === this.#lastNeeded) this.#lastNeeded = added;
     this.#next = added;
   }
 
@@ -190,7 +222,7 @@ export class Lane implements Waiter, WindowOwner {
   sendShare({ node, steps, ticket, mark }: Share, isFollowing = false): void {
     const position = (this.#position + 1) >>> 0;
     this.#position = (this.#position + steps.length) >>> 0;
-    this.#context.forwarder.send(node, steps, { lane: this.#id, position, isFollowing, ticket, mark });
+    this.#context.forwarder.send(node, steps, { lane: this.#id, position, isFollowing, ticket, mark, origin: this });
   }
 
   /** The step had no effect, and may be tried again. */
@@ -237,10 +269,12 @@ export class Lane implements Waiter, WindowOwner {
     for (let step = this.#head; step?.state === StepState.ended; step = this.#head) {
       this.#head = step.nextStep;
       if (step === this.#next) this.#next = step.nextStep;
+      if (step === this.#lastNeeded) this.#lastNeeded = undefined;
       if (step === this.#tail) {
         this.#tail = undefined;
         this.publication = undefined;
         this.#denied = undefined;
+        this.#isHurried = false;
         this.#scripts_us = 0;
         this.#flightSize_max = Number.POSITIVE_INFINITY;
       }
@@ -265,6 +299,12 @@ export class Lane implements Waiter, WindowOwner {
   /** True when it has stopped since the turn, or its slice, is spent. */
   #startSteps(): boolean {
     const { topology, turn } = this.#context;
+    if (this.#next === undefined) return false;
+    if (this.#client.isGone && !this.#hasDroppedReads) {
+      if (this.#flightSize > 0 || this.#window !== undefined) return false;
+      this.#dropReads();
+    }
+    if (this.isResting) return false;
     for (let step = this.#next; step !== undefined; step = this.#next) {
       if (step.state !== StepState.queued) {
         this.#next = step.nextStep;
@@ -293,6 +333,26 @@ export class Lane implements Waiter, WindowOwner {
         this.#scripts_us += Math.max(1, 1_000 * this.#context.took_ms);
     }
     return false;
+  }
+
+  /** They leave the lane, where they would keep the writes between them from forming a window. */
+  #dropReads(): void {
+    this.#hasDroppedReads = true;
+    let step = this.#head;
+    this.#head = undefined;
+    this.#tail = undefined;
+    this.#next = undefined;
+    while (step !== undefined) {
+      const { nextStep }: Step = step;
+      step.nextStep = undefined;
+      if (step.state === StepState.queued && step.isDroppable === true) {
+        step.state = StepState.ended;
+        step.drop?.();
+        step.deliver();
+      } else this.#append(step);
+      step = nextStep;
+    }
+    this.#deliver();
   }
 
   #readAnew(whole: Whole): void {
@@ -365,6 +425,7 @@ export class Lane implements Waiter, WindowOwner {
 
   /** The flight is back, and some of it has returned. Gives the first step that is queued again. */
   #rewind(): Step | undefined {
+    this.#hasDroppedReads = false;
     const flight: Step[] = [];
     for (let step = this.#head; step !== undefined && step !== this.#next; step = step.nextStep) flight.push(step);
     const lastEffect = lastEffectOf(flight);
@@ -393,7 +454,8 @@ export class Lane implements Waiter, WindowOwner {
     this.#flightSize_max = 1;
     // The leader may remember the number from before this node was restarted, and refuse the lane for that.
     if (!this.#hasGivenUp) this.#id = this.#context.nextLaneId();
-    if (first?.isOverdue()) this.#failQueuedWith(first);
+    // A step that was given back for its client's sake has not waited for a leader.
+    if (!this.isResting && first?.isOverdue()) this.#failQueuedWith(first);
     this.#context.clock.after(RETRY_DELAY_MS, () => {
       this.#hasReturned = false;
       this.advance();

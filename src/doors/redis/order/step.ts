@@ -26,6 +26,10 @@ export interface Step {
   readonly staleRead: boolean;
   /** It neither writes nor publishes. */
   readonly isPureRead: boolean;
+  /** It is of no use but for its reply. */
+  readonly isDroppable?: boolean;
+  /** Gives one that is droppable an error in place of its reply, which nobody will read. */
+  drop?(): void;
   readonly isScript: boolean;
   /** Of an ended step: it has, or may have, written or published. */
   readonly mayHaveEffect: boolean;
@@ -91,6 +95,8 @@ export interface RunPlace {
   readonly ticket: number;
   /** Of a window without claims. */
   readonly mark: Mark | undefined;
+  /** Its lane. */
+  readonly origin?: { readonly isResting: boolean };
 }
 
 export interface RunSender {

@@ -36,6 +36,7 @@ export function clientErrorText(error: unknown): string | undefined {
 }
 
 export const ErrorText = {
+  clientGone: 'ERR the client has gone',
   wrongType: 'WRONGTYPE Operation against a key holding the wrong kind of value',
   syntax: 'ERR syntax error',
   outOfRange: 'ERR value is out of range',

@@ -17,6 +17,8 @@ export interface Requester {
   readonly laneId?: number;
   /** Its address, if it is connected to this node. */
   readonly remote?: string;
+  /** Its connection is closed, not just the client's side of it: no reply will be read. */
+  readonly isGone?: boolean;
 }
 
 /** Who waits for a reply: a connection, a command that is spread over tablets, or another node's request. */

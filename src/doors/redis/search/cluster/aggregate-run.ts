@@ -12,6 +12,8 @@ import type { SearchRequest } from '../search-request.ts';
 
 type Matches = AsyncGenerator<readonly Hit[]>;
 
+const NOBODY_WAITS = (): boolean => false;
+
 interface Services {
   readonly router: Pick<Router, 'scheduler'>;
   readonly clock: Clock;
@@ -25,11 +27,13 @@ export class AggregateRun {
   readonly #budget = new Budget();
   readonly #pipeline: Pipeline;
   readonly #timeout_ms: number;
+  /** Of the page that is being made: each may be for another client. */
+  #isAwaited = NOBODY_WAITS;
 
-  constructor(services: Services, plan: Plan, find: (search: SearchRequest) => Matches) {
+  constructor(services: Services, plan: Plan, find: (search: SearchRequest, isAwaited: () => boolean) => Matches) {
     this.schema = plan.search.schema;
     this.#services = services;
-    this.#searches = new OpenSearches(find);
+    this.#searches = new OpenSearches((search) => find(search, () => this.#isAwaited()));
     this.#pipeline = new Pipeline(plan, this.#budget, services.prng);
     this.#timeout_ms = plan.search.timeout_ms || Number.POSITIVE_INFINITY;
   }
@@ -38,6 +42,7 @@ export class AggregateRun {
   async page(options: PageOptions, isAwaited: () => boolean): Promise<Page> {
     const { router, clock } = this.#services;
     const end_ms = clock.monotonic_ms() + this.#timeout_ms;
+    this.#isAwaited = isAwaited;
     try {
       for (const page = this.#pipeline.page(options); ;) {
         const { done, value } = page.next();
@@ -55,6 +60,9 @@ export class AggregateRun {
     } catch (error) {
       this.close();
       throw error;
+    } finally {
+      // An idle cursor must not keep a connection in memory.
+      this.#isAwaited = NOBODY_WAITS;
     }
   }
 

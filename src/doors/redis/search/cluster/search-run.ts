@@ -36,7 +36,7 @@ export function rangeOfDatabase(database: number): SlotRange {
 
 /** Rejects with `ReplyError`. */
 export async function search(connection: ClientConnection, request: SearchRequest): Promise<Results> {
-  const run = new SearchRun(connection.door, request, '@FT.SEARCH', connection.id);
+  const run = new SearchRun(connection.door, request, '@FT.SEARCH', () => !connection.isGone);
   await run.countWords();
   if (!request.hasContent || request.offset < SKIPPED_MAX) return run.rank(request);
   const { matches, hits } = await run.rank(request.with(['NOCONTENT']));
@@ -51,16 +51,17 @@ export async function search(connection: ClientConnection, request: SearchReques
 }
 
 /**
- * Every match once, whatever LIMIT and TIMEOUT say. Only those of KNN are in order. It may outlive the connection. With `aggregation`
- * (as in `Order`), one may stand for several.
+ * Every match once, whatever LIMIT and TIMEOUT say. Only those of KNN are in order. It may outlive the connection, and fails when
+ * a batch is no longer awaited. With `aggregation` (as in `Order`), one may stand for several.
  */
 export async function* allMatches(
   { door }: Pick<ClientConnection, 'door'>,
   given: SearchRequest,
+  isAwaited: () => boolean,
   aggregation?: readonly string[],
 ): AsyncGenerator<readonly Hit[]> {
   const request = given.unlimited();
-  const run = new SearchRun(door, request, '@FT.SEARCH');
+  const run = new SearchRun(door, request, '@FT.SEARCH', isAwaited);
   if (request.hasScores) await run.countWords();
   if (request.query.nearest !== undefined) {
     yield (await run.rank(request)).hits;
@@ -76,8 +77,8 @@ export async function* allMatches(
 }
 
 /** Removes the keys that the search finds. */
-export async function purge({ door, id }: ClientConnection, request: SearchRequest): Promise<void> {
-  await new SearchRun(door, request, '@FT.PURGE', id).rank(request);
+export async function purge(connection: ClientConnection, request: SearchRequest): Promise<void> {
+  await new SearchRun(connection.door, request, '@FT.PURGE', () => !connection.isGone).rank(request);
 }
 
 interface Walk {
@@ -97,19 +98,18 @@ class SearchRun {
   readonly #door: DoorServices;
   readonly #request: SearchRequest;
   readonly #step: string;
-  readonly #client: number | undefined;
+  readonly #isAwaited: () => boolean;
   readonly #end_ms: number;
   #corpus: Corpus | undefined;
   #hasFailed = false;
 
-  /** It ends when the `client` has gone. */
-  constructor(door: DoorServices, request: SearchRequest, step: string, client?: number) {
+  constructor(door: DoorServices, request: SearchRequest, step: string, isAwaited: () => boolean) {
     if (request.args.reduce((sum, word) => sum + word.length + 1, 0) > ARGUMENT_BYTES_MAX)
       throw replyError(`ERR the arguments of a search have at most ${ARGUMENT_BYTES_MAX} bytes`);
     this.#door = door;
     this.#request = request;
     this.#step = step;
-    this.#client = client;
+    this.#isAwaited = isAwaited;
     this.#end_ms = door.clock.monotonic_ms() + (request.timeout_ms || Number.POSITIVE_INFINITY);
   }
 
@@ -156,8 +156,7 @@ class SearchRun {
   /** One that is refused gives its room to the others at once. */
   #hold(gathering: ReplyGathering, bytes: number): void {
     try {
-      if (bytes > gathering.bytes) gathering.add(bytes - gathering.bytes);
-      else gathering.release(gathering.bytes - bytes);
+      gathering.resize(bytes);
     } catch (error) {
       this.#hasFailed = true;
       gathering.clear();
@@ -212,8 +211,7 @@ class SearchRun {
     const door = this.#door;
     // A leader on this node would answer at once, and other clients are to have their turn.
     await new Promise((run) => door.router.scheduler.plan({ name: 'redis_search', run }));
-    const isGone = this.#client !== undefined && door.clients.get(this.#client) === undefined;
-    if (this.#hasFailed || isGone) throw replyError('ERR the search was given up');
+    if (this.#hasFailed || !this.#isAwaited()) throw replyError('ERR the search was given up');
     if (door.clock.monotonic_ms() > this.#end_ms) throw replyError('ERR Timeout limit was reached');
     try {
       return await resultOfStep(door, first, { name, form, args: [String(first), String(last), order()] });
