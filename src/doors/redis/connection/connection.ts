@@ -872,7 +872,6 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
     this.#host.lobby.leave(this);
     this.#host.memory.window.leave(this.#share);
     this.#host.closed(this);
-    // A lane may be waiting for this client to read.
-    this.door.clock.endOfTurn(() => this.order.startGathered());
+    this.order.clientLeft();
   }
 }

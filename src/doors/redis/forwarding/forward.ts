@@ -23,7 +23,7 @@ import type { DoorStatistics } from '../stats/statistics.ts';
 import { machineWall_ms } from './absence.ts';
 import type { InquiryContext } from './inquiry.ts';
 import { LostReplies, type NumberedRun } from './lost-replies.ts';
-import { encodeAbandon, encodeMore, encodeRun, RepliesReader, type RunCommand } from './run-codec.ts';
+import { encodeAbandon, encodeLeft, encodeMore, encodeRun, RepliesReader, type RunCommand } from './run-codec.ts';
 
 /** Every step that goes to a tablet is one. */
 type Forwarded = Step & RunCommand & LeaderOperation & PendingReply;
@@ -70,6 +70,13 @@ export class Forwarder implements RunSender {
       if (sent || reply !== null) this.#takeReplies(run, reply);
       else for (const step of steps) tryAgain(step, this.#context);
     });
+  }
+
+  /** A run may wait long for its turn. If this word is lost, the request for its next piece says the same. */
+  dropReads(node: NodeId, lane: number): void {
+    const { router } = this.#context;
+    if (hasVersion(router.view(), ClusterVersion.v0_7))
+      router.call(node, Service.redisCommand, encodeLeft(lane), () => undefined);
   }
 
   /** Undefined for a run that needs no receipts, or can have none: the log of a standby takes nothing from clients. */

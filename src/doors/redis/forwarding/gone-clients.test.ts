@@ -1,6 +1,7 @@
 /** Clients of node 1 that leave, or do not read. Node 1 leads the slot of `b`, and node 2 that of `a`. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
+import { ReplyBacklog } from '../../../cluster/transport/reply-backlog.ts';
 import { Service } from '../../../cluster/view.ts';
 import { answerShare } from '../../common/gathering.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
@@ -89,7 +90,8 @@ async function settle(): Promise<void> {
 function beOld(): void {
   doors.cluster.upgrade = { from: ClusterVersion.v0_6, waitsFor: ['n2'], older: ['n2'] };
   doors.cluster.version += 1;
-  doors.cluster.refusalOf = (request) => (request[0] === RunAsk.gone ? expect.unreachable() : null);
+  doors.cluster.refusalOf = (request) =>
+    (request[0] ?? 0) >= RunAsk.gone && request.length === 5 ? expect.unreachable() : null;
 }
 
 test.each([6, 7])('at version %i, the forwarded reads of a client that has gone end', async (version) => {
@@ -105,6 +107,19 @@ test.each([6, 7])('at version %i, its writes between and behind them are done on
   await expect.poll(() => other.line('LRANGE {a}list 0 -1'), WAIT).toEqual(numbers);
   // Each of the two runs begins before it is told.
   if (version === 7) expect(evaluations('get')).toBeLessThanOrEqual(2 * READS_AHEAD_MAX);
+});
+
+test('runs that wait at their leader evaluate none of its reads', async () => {
+  const waiting: (() => void)[] = [];
+  const backlog = new ReplyBacklog(doors.clock);
+  vi.spyOn(backlog, 'holdsUp', 'get').mockReturnValue(true);
+  vi.spyOn(backlog, 'wait').mockImplementation((_, resume) => void waiting.push(() => resume(true)));
+  doors.cluster.replyBacklog = backlog;
+  await sendAndLeave([...times(600, 'GET a'), 'INCR {a}n']);
+  doors.cluster.replyBacklog = undefined;
+  for (const resume of waiting) resume();
+  await expect.poll(() => evaluations('incr'), WAIT).toBe(1);
+  expect(evaluations('get')).toBe(0);
 });
 
 test('its writes keep their order when the leader changes among dropped reads', async () => {

@@ -7,6 +7,7 @@
  * Command:  slot u16 (0x8000 RESP3) | term u48 | epoch of the database map u32 | offsets u32 | (offset u32)* | bytes up to the last offset
  * More:     5 | rest u32
  * Gone:     9 | rest u32, from cluster version 7 on: as More, but its client has gone and needs no reads
+ * Left:     10 | lane u32, from cluster version 7 on: the same of all its runs that wait, and without asking for replies
  * Abandon:  6 | lane u32 | position u32
  * Replies:  rest u32 (0 when these are the last) | mark | (ending and shape u8 | nothing, a u32, or length u32 and bytes)*
  * Mark:     life u32 | count u48
@@ -20,7 +21,7 @@ import { Constant, ReplyForm, type ReplyHolder, replyBytes } from '../protocol/r
 import { Request } from '../protocol/request.ts';
 
 /** The first byte. */
-export const RunAsk = { run: 4, more: 5, abandon: 6, inquire: 7, inquireWithReading: 8, gone: 9 } as const;
+export const RunAsk = { run: 4, more: 5, abandon: 6, inquire: 7, inquireWithReading: 8, gone: 9, left: 10 } as const;
 const Flag = { following: 1, noTouch: 2, marked: 4, numbered: 8 } as const;
 const RESP3 = 0x8000;
 const RUN_HEADER_BYTES = 30;
@@ -140,6 +141,16 @@ export function encodeMore(rest: number, isGone = false): Buffer {
 }
 
 export function decodeMore(bytes: Buffer): number {
+  return get32(bytes, 1);
+}
+
+export function encodeLeft(lane: number): Buffer {
+  const bytes = Buffer.alloc(5, RunAsk.left);
+  put32(bytes, 1, lane);
+  return bytes;
+}
+
+export function decodeLeft(bytes: Buffer): number {
   return get32(bytes, 1);
 }
 

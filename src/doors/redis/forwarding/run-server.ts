@@ -12,6 +12,7 @@ import { MarkedReads } from './marked-reads.ts';
 import {
   type DecodedRun,
   decodeAbandon,
+  decodeLeft,
   decodeMore,
   decodeRun,
   encodeReplies,
@@ -46,6 +47,7 @@ export class RunServer {
       if (request[0] === RunAsk.run) this.#executor.router.inBatch(() => this.#serveRun(from, request, respond));
       else if (request[0] === RunAsk.more) this.#answer(this.#takeRest(decodeMore(request)), respond);
       else if (request[0] === RunAsk.gone) this.#serveGone(request, respond);
+      else if (request[0] === RunAsk.left) this.#serveLeft(from, request, respond);
       else if (request[0] === RunAsk.abandon) this.#serveAbandon(from, request, respond);
       else if (request[0] === RunAsk.inquire || request[0] === RunAsk.inquireWithReading)
         this.#serveInquiry(from, request, respond);
@@ -61,6 +63,11 @@ export class RunServer {
       this.#executor.statistics.forwardedIn += answered.length;
       respond(encodeReplies(answered, 0, this.#executor.marks.own));
     } else this.#answer(run && this.#accept(from, run, answered), respond);
+  }
+
+  #serveLeft(from: NodeId, request: Buffer, respond: Respond): void {
+    for (const run of this.#arrivals.laneOf(from, decodeLeft(request)).runs) run.dropReads();
+    respond(Constant.empty);
   }
 
   #serveGone(request: Buffer, respond: Respond): void {

@@ -141,7 +141,6 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     return from === this.node && lane === this.#run.lane && position === this.#run.position;
   }
 
-  /** Its client has gone. */
   dropReads(): void {
     this.isGone = true;
     for (const operation of this.#operations.slice(0, this.#started)) {

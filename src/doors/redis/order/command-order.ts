@@ -77,7 +77,11 @@ export class CommandOrder {
   }
 
   get laneIds(): number[] {
-    return [this.#lane, ...(this.#tabletLanes?.values() ?? [])].flatMap((lane) => lane?.id ?? []);
+    return this.#lanes.map(({ id }) => id);
+  }
+
+  get #lanes(): Lane[] {
+    return [this.#lane ?? [], ...(this.#tabletLanes?.values() ?? [])].flat();
   }
 
   mayStart(effect: Effect): boolean {
@@ -101,8 +105,11 @@ export class CommandOrder {
 
   /** The client's rights may have changed. Reads that were admitted before must not see what is written at a time of its choice. */
   hurry(): void {
-    this.#lane?.hurry();
-    if (this.#tabletLanes !== undefined) for (const lane of this.#tabletLanes.values()) lane.hurry();
+    for (const lane of this.#lanes) lane.hurry();
+  }
+
+  clientLeft(): void {
+    for (const lane of this.#lanes) lane.clientLeft();
   }
 
   submit(step: LaneStep): void {

@@ -69,7 +69,7 @@ export interface LaneContext extends WindowContext {
 
 export interface LaneClient {
   readonly isGone: boolean;
-  /** It has to read its replies first. `advance` follows when it has, or is gone. */
+  /** It has to read its replies first. `advance` follows when it has. */
   readonly awaitsClient: boolean;
 }
 
@@ -134,13 +134,22 @@ export class Lane implements Waiter, WindowOwner {
 
   /** Its client is behind with reading, so further replies would only pile up. A write is not kept waiting for that. */
   get isResting(): boolean {
-    return this.#lastNeeded === undefined && this.#client.awaitsClient && !this.#client.isGone && !this.#isHurried;
+    return this.#lastNeeded === undefined && this.#client.awaitsClient && !this.#isHurried;
   }
 
   hurry(): void {
     if (this.#head === undefined) return;
     this.#isHurried = true;
     this.#context.clock.endOfTurn(() => this.advance());
+  }
+
+  clientLeft(): void {
+    if (this.#flightSize > 0) {
+      const { self } = this.#context.topology.view();
+      for (const node of this.#window?.nodes ?? [this.#flightNode])
+        if (node !== HERE && node !== self) this.#context.forwarder.dropReads(node, this.#id);
+    }
+    this.hurry();
   }
 
   /** More may be added in this turn: `advance` has to follow. */

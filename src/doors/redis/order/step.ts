@@ -101,4 +101,6 @@ export interface RunPlace {
 
 export interface RunSender {
   send(node: NodeId, steps: readonly Step[], place: RunPlace): void;
+  /** The client of the lane has gone. Its runs are still answered. */
+  dropReads(node: NodeId, lane: number): void;
 }

@@ -12,7 +12,7 @@
  */
 
 import type { Clock } from '../../../base/clock.ts';
-import type { Router } from '../../../cluster/view.ts';
+import type { NodeId, Router } from '../../../cluster/view.ts';
 import { Ending } from '../../common/leader-operation.ts';
 import type { Topology } from '../execution/topology.ts';
 import type { TurnBudget, Waiter } from '../protocol/turn-budget.ts';
@@ -75,6 +75,10 @@ export class Window implements Waiter {
     this.#shares = shares;
     this.#context = context;
     this.#owner = owner;
+  }
+
+  get nodes(): NodeId[] {
+    return this.#shares.map(({ node }) => node);
   }
 
   /** Makes `claim` needless if it only reads, at leaders whose marks are known. */
