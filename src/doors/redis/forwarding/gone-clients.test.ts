@@ -141,7 +141,7 @@ test('its queued reads and split reads are dropped from between its writes and m
   const subscriber = await doors.single(2);
   await subscriber.line('SUBSCRIBE news');
   await sendAndLeave([...lines, 'PUBLISH news last']);
-  expect(String(await subscriber.next())).toContain('last');
+  await expect.poll(() => String(subscriber.rest), WAIT).toContain('last');
   // The first window was under way, and had 102 of the parts for the other node.
   expect([evaluations('get'), evaluations('mget') <= 102]).toEqual([0, true]);
   expect([await other.line('GET {a}n'), await other.line('GET {b}n')]).toEqual(['400', '400']);
