@@ -314,7 +314,7 @@ export class Lane implements Waiter, WindowOwner {
       this.#dropReads();
     }
     if (this.isResting) return false;
-    for (let step = this.#next; step !== undefined; step = this.#next) {
+    for (let step: Step | undefined = this.#next; step !== undefined; step = this.#next) {
       if (step.state !== StepState.queued) {
         this.#next = step.nextStep;
         continue;
