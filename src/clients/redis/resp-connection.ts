@@ -47,6 +47,8 @@ interface Waiter {
 }
 
 const WATCH_INTERVAL_MS = 50;
+const LONG_REPLY_BYTES = 4 * 1_048_576;
+const PAUSE_MS = 10;
 const JOINED_CHARS_MAX = 65_536;
 const [CR, LF] = [0x0d, 0x0a];
 /** A line up to this length is searched and read by a loop, which is faster than calls into native code. */
@@ -61,6 +63,9 @@ export class RespConnection {
   /** Its first `#unread` bytes are the start of a reply. */
   #received: Buffer = Buffer.alloc(0);
   #unread = 0;
+  /** So many were too few for that reply. */
+  #triedBytes = 0;
+  #pause: NodeJS.Timeout | undefined;
   #batch: string[] = [];
   #lost = false;
   #connected = false;
@@ -76,15 +81,12 @@ export class RespConnection {
     this.#socket.on('connect', () => {
       this.#connected = true;
     });
-    this.#socket.on('data', (chunk: Buffer) => {
-      try {
-        this.#receive(chunk);
-      } catch (error) {
-        this.#lose((error as Error).message, error);
-      }
-    });
+    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     this.#socket.on('error', (error) => this.#lose(messageOf(error), error));
-    this.#socket.on('close', () => this.#lose('the connection was closed'));
+    this.#socket.on('close', () => {
+      this.#parseOrLose();
+      this.#lose('the connection was closed');
+    });
     const { timeout_ms } = options;
     if (timeout_ms === undefined) return;
     this.#watch = setInterval(
@@ -147,6 +149,23 @@ export class RespConnection {
     const length = this.#unread + chunk.length;
     if (length > this.#received.length) this.#received = Buffer.concat([this.#received], 2 * length);
     chunk.copy(this.#received, this.#unread);
+    this.#unread = length;
+    clearTimeout(this.#pause);
+    // A reply is parsed from its start at each try. So a long one is tried only when it has grown by half, or its bytes pause.
+    if (this.#triedBytes < LONG_REPLY_BYTES || length >= 1.5 * this.#triedBytes) this.#parseOrLose();
+    else this.#pause = setTimeout(() => this.#parseOrLose(), PAUSE_MS);
+  }
+
+  #parseOrLose(): void {
+    try {
+      if (!this.#lost) this.#parse();
+    } catch (error) {
+      this.#lose((error as Error).message, error);
+    }
+  }
+
+  #parse(): void {
+    const length = this.#unread;
     const bytes = this.#received.subarray(0, length);
     const { encoding, elements_max = Number.POSITIVE_INFINITY } = this.#options;
     let at = 0;
@@ -159,6 +178,7 @@ export class RespConnection {
     }
     if (at > 0) bytes.copyWithin(0, at);
     this.#unread = length - at;
+    this.#triedBytes = this.#unread;
   }
 
   #deliver(value: RespValue): void {
