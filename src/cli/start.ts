@@ -21,6 +21,7 @@ import type { NodeApi } from '../node/node-api.ts';
 import { nodeOptionsFrom, portsFrom } from '../node/options.ts';
 import { allowGarbage } from '../node/system/garbage.ts';
 import { fittedToMemory, memoryLimit_bytes } from '../node/system/machine-limits.ts';
+import { collectWhenUrgent } from '../node/system/urgent-collection.ts';
 import type { ScheduledBackup } from './backup/scheduled.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { accessRequest, accessWithoutUser } from './first-access.ts';
@@ -170,6 +171,7 @@ async function serve(
   flushCompileCache();
   // No sooner: once a flag is changed, V8 rejects all cached code, also that of Node.js's own modules in a new thread.
   allowGarbage();
+  collectWhenUrgent();
   await started;
   await Promise.race([whenCopied(), node.whenRemoved()]);
   const { self, nodes } = node.status();

@@ -193,7 +193,10 @@ describe('three machines with two processes each', () => {
     try {
       for (const path of ['/healthz', '/readyz/node']) {
         const answer = await get(a, path);
-        expect([answer.status, await answer.text()]).toEqual([503, expect.stringMatching(/supervisor .* does not answer/)]);
+        expect([answer.status, await answer.text()]).toEqual([
+          503,
+          expect.stringMatching(/supervisor .* does not answer/),
+        ]);
       }
       expect(await (await get(a, '/metrics')).text()).toContain('folkmoot_memory_budget_bytes');
       expect((await folkmoot('doctor', at(b))).stdout).toMatch(/supervisor of node-1 does not answer/);

@@ -14,7 +14,8 @@ const LIMIT_BYTES = 512 * 1_048_576;
 const DATA_BYTES = 300e6;
 const LOAD_MS = 3_600_000;
 /** Of a line that is wrong, or a node that has not kept up. */
-const NO_REFUSAL = /^(CLUSTERDOWN|TIMEOUT|CROSSSLOT|NOGROUP|NOSCRIPT)|syntax error|wrong number|unknown|defect|compiling/i;
+const NO_REFUSAL =
+  /^(CLUSTERDOWN|TIMEOUT|CROSSSLOT|NOGROUP|NOSCRIPT)|syntax error|wrong number|unknown|defect|compiling/i;
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 
 describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within 512 MiB', () => {
@@ -96,7 +97,9 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
         await client.execute(text);
       const value = 'x'.repeat(20_000);
       for (const k of upTo(500)) {
-        await client.execute(`UPDATE ks.t SET n = 1, v = ?, e = [${k}, 1] WHERE k = ${k} AND c IN (${upTo(40)})`, [value]);
+        await client.execute(`UPDATE ks.t SET n = 1, v = ?, e = [${k}, 1] WHERE k = ${k} AND c IN (${upTo(40)})`, [
+          value,
+        ]);
         await client.execute(`UPDATE ks.t SET s = ? WHERE k = ${k}`, [value]);
         const elements = upTo(30).map((at) => `${30 * k + at}: '${value}'`);
         await client.execute(`UPDATE ks.wide SET n = 1, m = m + {${elements}} WHERE k = 1`);

@@ -119,6 +119,7 @@ XADD @stream * f v
 XRANGE @stream - +
 XREVRANGE @stream + -
 XREAD STREAMS @stream 0
+XREAD COUNT 4000 STREAMS @stream @stream @stream @stream @stream @stream @stream @stream 0 0 0 0 0 0 0 0
 XGROUP CREATE @stream new 0
 XGROUP CREATECONSUMER @stream new c
 XREADGROUP GROUP new c STREAMS @stream >
@@ -222,7 +223,8 @@ export async function loadHugeKeys(client: RespConnection, bytes: number): Promi
       ...elements.map((element, at) =>
         send('HSET', `document:${at % 2 === 0 ? TAG : ''}${element}`, 'text', element, 'tag', first + at),
       ),
-      first < LONGEST_ELEMENTS && send('JSON.ARRAPPEND', `${TAG}json`, '$', ...elements.map((element) => `"${element}"`)),
+      first < LONGEST_ELEMENTS &&
+        send('JSON.ARRAPPEND', `${TAG}json`, '$', ...elements.map((element) => `"${element}"`)),
     ]);
   }
   const megabyte = 'x'.repeat(1e6);

@@ -6,6 +6,7 @@
 import { getHeapStatistics } from 'node:v8';
 import { assert } from '../../base/assert.ts';
 import { share_bytes } from '../../base/memory-shares.ts';
+import { RELIEF_STEP_BYTES, relief } from '../../base/relief.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 /** V8's heap does not grow with a large budget. */
@@ -41,6 +42,9 @@ export class Gathering {
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > this.#limit.bytes_max) throw this.#limit.refusal();
+    if (this.#bytes < RELIEF_STEP_BYTES) return;
+    if (Math.floor(this.#bytes / RELIEF_STEP_BYTES) > Math.floor((this.#bytes - bytes) / RELIEF_STEP_BYTES))
+      relief.look();
   }
 
   release(bytes: number): void {

@@ -21,7 +21,8 @@ describe.each([1, 3])('on %i nodes', (nodes) => {
   let peak_bytes = 0;
 
   /** Without the long value. */
-  const keysOf = (lines: readonly string[]): string[] => rowsOf(lines).map((line) => line.slice(0, 40).split(' | ', 3).join());
+  const keysOf = (lines: readonly string[]): string[] =>
+    rowsOf(lines).map((line) => line.slice(0, 40).split(' | ', 3).join());
 
   async function pagesOf(text: string, size: number, by = client): Promise<string[][]> {
     const pages: string[][] = [];
@@ -87,15 +88,19 @@ describe.each([1, 3])('on %i nodes', (nodes) => {
     'ORDER BY a DESC, b DESC',
     'AND a > 3 ORDER BY a DESC LIMIT 700',
     'ORDER BY a PER PARTITION LIMIT 17',
-  ])('ordered partitions come in pages that fit: %s', async (clauses) => {
-    const expected = keysOf(await client.query(`SELECT k, a, b, s FROM t WHERE ${ALL} ${clauses}`));
-    answerLimit.bytes_max = 8 * PIECE_BYTES;
-    for (const selection of ['k, a, b, v', 'k, a, b + 0, v']) {
-      const pages = await pagesOf(`SELECT ${selection} FROM t WHERE ${ALL} ${clauses}`, 100);
-      expect(pages.length).toBeGreaterThan(2);
-      expect(pages.flat()).toEqual(expected);
-    }
-  }, 60_000);
+  ])(
+    'ordered partitions come in pages that fit: %s',
+    async (clauses) => {
+      const expected = keysOf(await client.query(`SELECT k, a, b, s FROM t WHERE ${ALL} ${clauses}`));
+      answerLimit.bytes_max = 8 * PIECE_BYTES;
+      for (const selection of ['k, a, b, v', 'k, a, b + 0, v']) {
+        const pages = await pagesOf(`SELECT ${selection} FROM t WHERE ${ALL} ${clauses}`, 100);
+        expect(pages.length).toBeGreaterThan(2);
+        expect(pages.flat()).toEqual(expected);
+      }
+    },
+    60_000,
+  );
 
   it('ordered partitions that fit are one page, and the first rows of many need little memory', async () => {
     expect((await pagesOf(`SELECT k, a, b, v FROM t WHERE ${ALL} ORDER BY a`, 100)).length).toBe(1);
@@ -106,7 +111,9 @@ describe.each([1, 3])('on %i nodes', (nodes) => {
   it('ordered partitions are not paged while a node of 0.6 might be asked for the next page', async () => {
     answerLimit.bytes_max = 8 * PIECE_BYTES;
     const view = door.router.view();
-    const old = vi.spyOn(door.router, 'view').mockReturnValue({ ...view, upgrade: { from: ClusterVersion.v0_6 } } as typeof view);
+    const old = vi
+      .spyOn(door.router, 'view')
+      .mockReturnValue({ ...view, upgrade: { from: ClusterVersion.v0_6 } } as typeof view);
     const { lines } = await client.page(`SELECT * FROM t WHERE ${ALL} ORDER BY a`, 100, null);
     old.mockRestore();
     expect(lines[0]).toMatch(REFUSAL);
@@ -155,7 +162,11 @@ describe.each([1, 3])('on %i nodes', (nodes) => {
 
   it('a row whose collection does not fit is refused, and its other columns and elements can be read', async () => {
     rowLimit.bytes_max = 100_000;
-    for (const text of ['SELECT * FROM wide WHERE k = 1', 'SELECT m FROM wide', 'UPDATE wide SET n = 2 WHERE k = 1 IF m != {}'])
+    for (const text of [
+      'SELECT * FROM wide WHERE k = 1',
+      'SELECT m FROM wide',
+      'UPDATE wide SET n = 2 WHERE k = 1 IF m != {}',
+    ])
       expect((await client.query(text))[0]).toMatch(/^error 2200 .*collections of a row need more/);
     expect(rowsOf(await client.query('SELECT n, m[7] FROM wide WHERE k = 1'))).toEqual(['= 1 | 7']);
   });

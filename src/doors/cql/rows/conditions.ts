@@ -1,6 +1,7 @@
 /** IF: conditions on rows of one partition, evaluated in the transaction of the write that they guard. */
-import { rowLimit } from '../answer-limit.ts';
+
 import type { Transaction } from '../../../tablet/operation.ts';
+import { rowLimit } from '../answer-limit.ts';
 import type { Column } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { Conditions, ElementPick, Predicate, RowCondition, RowMutation, RowPage } from './commands.ts';

@@ -1,9 +1,9 @@
 /** Commands that hold a collection in memory, on a node that has room for a few hundred elements. */
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { bulkPayload } from '../protocol/resp-reader.ts';
 import { encode, type RawClient } from '../raw-client.test-support.ts';
-import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { commandLimit } from './gathering.ts';
 
 const MANY = 3_000;
@@ -150,18 +150,47 @@ test('random picks that cannot fit into a reply are refused after the first few'
   expect(text.mock.calls.length).toBeLessThan(5_000);
 });
 
-test.each([0, 3])('a step of SCAN in database %i ends by the bytes of its keys, whatever its COUNT', async (database) => {
+test.each([0, 3])(
+  'a step of SCAN in database %i ends by the bytes of its keys, whatever its COUNT',
+  async (database) => {
+    commandLimit.bytes_max = AMPLE_BYTES;
+    const other = await doors.single();
+    await other.call('SELECT', database);
+    for (let at = 0; at < 1_200; at += 1)
+      await other.call('SET', `long:${at % 2 ? '{a}' : ''}${at}`.padEnd(10_000), 'v');
+    const sizes: number[] = [];
+    let cursor = '0';
+    do {
+      const [next, keys] = (await other.call('SCAN', cursor, 'MATCH', 'long:*', 'COUNT', 1e6)) as [string, string[]];
+      sizes.push(keys.length);
+      cursor = next;
+    } while (cursor !== '0');
+    expect(sizes.reduce((sum, size) => sum + size)).toBe(1_200);
+    expect(Math.max(...sizes)).toBeLessThan(900);
+  },
+);
+
+test('a script or transaction that writes more than a command may hold is refused as a whole', async () => {
+  commandLimit.bytes_max = 64_000;
+  const script = "for i = 1, ARGV[1] do redis.call('SET', 'written:' .. i, string.rep('x', 10000)) end return 1";
+  expect(await client.call('EVAL', script, 0, 20)).toMatch(REFUSAL);
+  await client.line('MULTI');
+  for (let at = 0; at < 3; at += 1) await client.call('BITOP', 'NOT', `written:${at}`, 'w100000');
+  expect(await client.line('EXEC')).toMatch(REFUSAL);
+  expect(await client.line('EXISTS written:0 written:1')).toBe(0);
+  expect(await client.call('EVAL', script, 0, 5)).toBe(1);
+});
+
+test('the entries that a group gets again, or that several streams give, are counted', async () => {
   commandLimit.bytes_max = AMPLE_BYTES;
-  const other = await doors.single();
-  await other.call('SELECT', database);
-  for (let at = 0; at < 1_200; at += 1) await other.call('SET', `long:${at % 2 ? '{a}' : ''}${at}`.padEnd(10_000), 'v');
-  const sizes: number[] = [];
-  let cursor = '0';
-  do {
-    const [next, keys] = (await other.call('SCAN', cursor, 'MATCH', 'long:*', 'COUNT', 1e6)) as [string, string[]];
-    sizes.push(keys.length);
-    cursor = next;
-  } while (cursor !== '0');
-  expect(sizes.reduce((sum, size) => sum + size)).toBe(1_200);
-  expect(Math.max(...sizes)).toBeLessThan(900);
+  for (let id = 1; id <= 20; id += 1) await client.call('XADD', 'long', id, 'f', 'x'.repeat(10_000));
+  await client.last('XGROUP CREATE long g 0|XREADGROUP GROUP g c STREAMS long >');
+  commandLimit.bytes_max = 64_000;
+  for (const line of [
+    'XREADGROUP GROUP g c STREAMS long 0',
+    'XREADGROUP GROUP g d CLAIM 0 STREAMS long >',
+    'XREAD COUNT 4 STREAMS long long long 0 0 0',
+  ])
+    expect(await client.line(line), line).toMatch(REFUSAL);
+  expect(await client.line('XREADGROUP GROUP g c COUNT 4 STREAMS long 0')).toHaveLength(1);
 });

@@ -3,7 +3,13 @@
  * from within a script or a transaction.
  */
 import { bytesText } from '../../../base/count.ts';
-import { answerShare, GATHERED_BYTES_MAX, Gathering, type GatheringLimit, LastingGathering } from '../../common/gathering.ts';
+import {
+  answerShare,
+  GATHERED_BYTES_MAX,
+  Gathering,
+  type GatheringLimit,
+  LastingGathering,
+} from '../../common/gathering.ts';
 import { AbandonedError, replyError } from '../protocol/errors.ts';
 
 /** What an element takes beside its bytes: its text, an object, and its places in arrays or tables. */

@@ -39,7 +39,12 @@ export class LargePart {
   readonly #raw: Buffer | undefined;
   #tree: IndexTree | undefined;
   #counted: CountedTree | undefined;
-  readonly #allocate: Allocate = (bytes) => this.#keyspace.pageWrites.allocate(this.#keyspace.transaction, bytes);
+  /** A short member takes a whole page into the log, and the page is held beside it. */
+  readonly #allocate: Allocate = (bytes) => {
+    const { logGrowth, pageVersions, transaction } = this.#keyspace;
+    logGrowth.check(transaction, 2);
+    return pageVersions.allocate(bytes);
+  };
 
   /** `order`: what has ranks. */
   constructor(keyspace: Keyspace, slot: number, order: string, head: LargeHead, raw?: Buffer) {

@@ -107,7 +107,8 @@ export const userStep = {
 } as const satisfies CommandSpec;
 
 function runOne(context: CommandContext, request: Request): void {
-  const { reply } = context;
+  const { reply, keyspace } = context;
+  keyspace.logGrowth.check(keyspace.transaction, 1);
   const mark = reply.beginNested();
   try {
     context.runInner(request);

@@ -27,12 +27,12 @@ export function randomCount(context: CommandContext, index: number, pairs: boole
  * The least of several samples counts, since a single one may have met a huge member.
  */
 export function writePicks({ reply }: CommandContext, count: number, write: (index: number) => void): void {
-  let [sampleStart, least_bytes] = [reply.length, Number.POSITIVE_INFINITY];
+  let [sampleStart, least_bytes] = [reply.mark(), Number.POSITIVE_INFINITY];
   for (let index = 0; index < count; index += 1) {
     write(index);
     if (index >= SAMPLES * SAMPLE_PICKS || (index + 1) % SAMPLE_PICKS !== 0) continue;
-    least_bytes = Math.min(least_bytes, reply.length - sampleStart);
-    sampleStart = reply.length;
+    least_bytes = Math.min(least_bytes, reply.mark() - sampleStart);
+    sampleStart = reply.mark();
     if (index + 1 === SAMPLES * SAMPLE_PICKS && (least_bytes / SAMPLE_PICKS) * count > 2 * REPLY_BYTES_MAX)
       throw new ReplyTooLongError('the picks would not fit into a reply');
   }

@@ -1,6 +1,7 @@
 /** Streams: ranges, and reading what is new, alone or in a group. */
 
 import { READERS } from '../blocking/wait.ts';
+import { ElementGathering } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { ValueType } from '../keys/value.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -127,6 +128,12 @@ function parseRead(context: CommandContext, newest: '$' | '>'): Read {
 
 type Found = [key: string, entries: readonly ListedEntry[]];
 
+/** The entries of all streams count together. */
+function held(gathering: ElementGathering, entries: readonly ListedEntry[]): readonly ListedEntry[] {
+  for (const { value } of entries) gathering.hold(1, value?.length);
+  return entries;
+}
+
 function writeFound({ reply }: CommandContext, found: readonly Found[]): void {
   if (found.length === 0) reply.nullArray();
   else if (reply.resp3) reply.map(found.length);
@@ -164,6 +171,7 @@ export const xread = {
   run(context: CommandContext): void {
     const { keys, ids, count, timeout_ms } = parseRead(context, '$');
     const found: Found[] = [];
+    const gathering = new ElementGathering();
     const positions: StreamId[] = [];
     for (const [index, key] of keys.entries()) {
       const raw = context.findAwaited(key, ValueType.stream);
@@ -171,7 +179,7 @@ export const xread = {
       const position = positionIn(stream, ids[index] as string);
       const entries = stream?.after(position, count) ?? [];
       positions.push(position);
-      if (entries.length > 0) found.push([key, entries]);
+      if (entries.length > 0) found.push([key, held(gathering, entries)]);
     }
     writeFound(context, found);
     if (found.length > 0 || timeout_ms === undefined) return;
@@ -194,10 +202,12 @@ function claimAndDeliver(
   read.due_ms = Math.min(read.due_ms, next_ms);
   context.keyspace.written.write(2 * Math.min(due.length, read.count));
   const claimed: ListedEntry[] = [];
+  const gathering = new ElementGathering();
   for (const { id, delivered_ms, deliveries } of due.sort((a, b) => a.delivered_ms - b.delivered_ms)) {
     if (claimed.length === read.count) break;
     const value = group.stream.get(id);
     if (value === undefined) continue;
+    gathering.hold(1, value.length);
     const consumer = seeConsumer(context, group, read.consumer);
     group.assign(id, consumer, context.now_ms, oneMore(deliveries));
     consumer.active_ms = context.now_ms;
@@ -227,8 +237,11 @@ function deliverNew(context: CommandContext, group: ConsumerGroup, read: Read, c
 function deliverAgain(context: CommandContext, group: ConsumerGroup, read: Read, after: StreamId): ListedEntry[] {
   const consumer = seeConsumer(context, group, read.consumer);
   const entries: ListedEntry[] = [];
+  const gathering = new ElementGathering();
   for (const { id, deliveries } of group.pendingIn({ start: after + 1n, end: ID_MAX, count: read.count }, consumer)) {
     const value = group.stream.get(id);
+    gathering.hold(1, value?.length);
+    context.keyspace.written.write(2);
     if (value !== undefined) group.assign(id, consumer, context.now_ms, oneMore(deliveries));
     entries.push({ id, value });
   }
@@ -267,12 +280,13 @@ export const xreadgroup = {
       return { key, group, after: groupPosition(ids[index] as string) };
     });
     const found: Found[] = [];
+    const gathering = new ElementGathering();
     for (const { key, group, after } of sources) {
       let entries: ListedEntry[];
       if (after !== ID_MAX) entries = deliverAgain(context, group, read, after);
       else if (idle_ms_min === undefined) entries = deliverNew(context, group, read);
       else entries = claimAndDeliver(context, group, read, idle_ms_min);
-      if (entries.length > 0 || after !== ID_MAX) found.push([key, entries]);
+      if (entries.length > 0 || after !== ID_MAX) found.push([key, held(gathering, entries)]);
     }
     writeFound(context, found);
     if (found.length > 0 || timeout_ms === undefined) return;

@@ -185,7 +185,7 @@ export class Evaluator {
       context.effects.commandDone(command.fullName, operation.request);
     } catch (error) {
       const text = error instanceof ReplyError ? error.message : this.#failureText(operation, error);
-      reply.rewind(0);
+      reply.begin(operation.resp3);
       reply.error(text);
     }
     reply.takeInto(operation, lentBytes_max);

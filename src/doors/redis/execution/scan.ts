@@ -95,7 +95,10 @@ export function scanRange(
   next ??= { slot: last + 1, position: 0 };
   // Only the first step in a slot asks whether it has expired as a whole.
   const isStillInSlot = next.slot === place.slot && place.position !== 0;
-  return { keys: keys.texts, next: keys.texts.length > 0 || isStillInSlot ? next : behindExpiredSlots(context, next, last) };
+  return {
+    keys: keys.texts,
+    next: keys.texts.length > 0 || isStillInSlot ? next : behindExpiredSlots(context, next, last),
+  };
 }
 
 /** Passes over slots all of whose keys have expired. */

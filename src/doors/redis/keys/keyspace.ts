@@ -21,7 +21,8 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import { ElementGathering } from '../collections/gathering.ts';
 import { allFieldsExpired } from '../collections/hash-fields.ts';
 import { IndexCache } from '../collections/index-cache.ts';
-import { PageWrites } from '../collections/page-writes.ts';
+import { LogGrowth } from '../collections/log-growth.ts';
+import { PageVersions } from '../collections/page-versions.ts';
 import { collectionIdOf, nextExpiryOf } from '../collections/payload.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { momentAdded } from './due-slots.ts';
@@ -115,7 +116,8 @@ export class Keyspace {
   metExpiry_ms = 0;
   /** What commands have written wholesale since `bind`. It stays in memory until the operation commits, also behind a script's next call. */
   readonly written = new ElementGathering();
-  readonly pageWrites = new PageWrites();
+  readonly logGrowth = new LogGrowth();
+  readonly pageVersions = new PageVersions();
 
   bind(transaction: Transaction): void {
     this.#transaction = transaction;
@@ -127,7 +129,8 @@ export class Keyspace {
     this.misses = 0;
     this.metExpiry_ms = 0;
     this.written.clear();
-    this.pageWrites.clear();
+    this.logGrowth.clear();
+    this.pageVersions.clear();
   }
 
   /** For a transaction that cannot write: this is what it would get for the key's metadata. */

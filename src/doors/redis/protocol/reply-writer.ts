@@ -10,6 +10,7 @@ import { assert } from '../../../base/assert.ts';
 import { copyBytes, copyText } from '../../../base/copy-bytes.ts';
 import { growBuffer } from '../../../base/grow-buffer.ts';
 import { share_bytes } from '../../../base/memory-shares.ts';
+import { RELIEF_STEP_BYTES, relief } from '../../../base/relief.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { viewOf } from '../../../base/view-of.ts';
 import { DECIMAL_DIGITS_MAX, putDecimal } from './decimal.ts';
@@ -57,10 +58,12 @@ const DOLLAR = 0x24;
 /** A sign, a number and the end of the line. */
 const COUNT_BYTES_MAX = DECIMAL_DIGITS_MAX + 3;
 const SIZE_START = threshold('redis.replyBufferBytes', 16_384, 4);
-/** Buffers can be twice as long, but a reply is copied when it is finished. */
+/** Buffers can be twice as long, but a reply may be copied on its way. */
 export const REPLY_BYTES_MAX = Math.min(2 ** 31, share_bytes('request'));
 /** Above this the buffer is given back after a large reply. */
 const SIZE_KEPT_MAX = threshold('redis.keptReplyBufferBytes', 1_048_576, 4);
+/** Such a buffer is no slice of a pool, and is not kept. Nothing else refers to it, so it can be freed, or given away with its reply. */
+const FREED_BYTES_MIN = 4 * 1_048_576;
 
 export class ReplyWriter implements ReplyHolder {
   replyForm: ReplyForm = ReplyForm.none;
@@ -73,10 +76,15 @@ export class ReplyWriter implements ReplyHolder {
   /** Of `#buffer`: asking for it is a call into the runtime. */
   #memory = this.#buffer.buffer;
   #length = 0;
+  /** So far `#buffer` is filled without a look at the node's memory. */
+  #room = this.#buffer.length;
   /** True while what is written is part of a larger reply. */
   #composite = false;
 
   begin(resp3: boolean): void {
+    // Of a reply that was given up.
+    if (this.#length >= FREED_BYTES_MIN && this.#buffer.length >= FREED_BYTES_MIN)
+      this.#replace(Buffer.allocUnsafeSlow(SIZE_START.value));
     this.resp3 = resp3;
     this.#length = 0;
     this.#composite = false;
@@ -89,18 +97,14 @@ export class ReplyWriter implements ReplyHolder {
     return this.replyForm === ReplyForm.none && this.#length === 0;
   }
 
-  /** Of what is written so far of a reply with several elements. */
-  get length(): number {
-    return this.#length;
-  }
-
   /** Moves the reply to its holder. Exactly one reply must have been written. Up to `lentBytes_max` it is good only until the next `begin`. */
   takeInto(holder: ReplyHolder, lentBytes_max = 0): void {
     if (this.replyForm === ReplyForm.none) {
       assert(this.#length > 0, 'a command writes a reply');
       holder.replyForm = ReplyForm.bytes;
       const written = viewOf(this.#memory, this.#buffer.byteOffset, this.#length);
-      holder.replyBuffer = this.#length <= lentBytes_max ? written : Buffer.allocUnsafe(this.#length);
+      const isGiven = this.#length >= FREED_BYTES_MIN;
+      holder.replyBuffer = isGiven || this.#length <= lentBytes_max ? written : Buffer.allocUnsafe(this.#length);
       if (holder.replyBuffer !== written) holder.replyBuffer.set(written);
       if (this.#buffer.length > SIZE_KEPT_MAX.value) this.#use(Buffer.allocUnsafeSlow(SIZE_START.value));
       return;
@@ -338,14 +342,28 @@ export class ReplyWriter implements ReplyHolder {
 
   #reserve(length: number): void {
     const needed = this.#length + length;
-    if (needed <= this.#buffer.length) return;
+    if (needed > this.#room) this.#makeRoom(needed);
+  }
+
+  #makeRoom(needed: number): void {
     if (needed > REPLY_BYTES_MAX) throw new ReplyTooLongError('a reply is longer than a buffer');
-    this.#use(growBuffer(this.#buffer, this.#length, needed, REPLY_BYTES_MAX));
+    if (needed >= RELIEF_STEP_BYTES) relief.look();
+    // Pages that are not written take no memory, and a copy near the limit would take twice the limit.
+    const size = needed > REPLY_BYTES_MAX / 4 ? REPLY_BYTES_MAX : needed;
+    if (needed > this.#buffer.length) this.#replace(growBuffer(this.#buffer, this.#length, size, REPLY_BYTES_MAX));
+    this.#room = Math.min(this.#buffer.length, needed + RELIEF_STEP_BYTES);
+  }
+
+  /** A long buffer is freed at once. The collector would take its time, while the next ones grow. */
+  #replace(buffer: Buffer): void {
+    if (this.#buffer.length >= FREED_BYTES_MIN) (this.#memory as ArrayBuffer).transfer(0);
+    this.#use(buffer);
   }
 
   #use(buffer: Buffer): void {
     this.#buffer = buffer;
     this.#memory = buffer.buffer;
+    this.#room = Math.min(buffer.length, RELIEF_STEP_BYTES);
   }
 }
 

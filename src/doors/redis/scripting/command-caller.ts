@@ -85,6 +85,8 @@ export class CommandCaller implements ReplyHolder {
 
   end(): void {
     this.#context = undefined;
+    // It frees a reply that was too long.
+    this.#reply.begin(false);
   }
 
   /** Whether a script is running, and not only a library being loaded. */
@@ -115,6 +117,7 @@ export class CommandCaller implements ReplyHolder {
     if (context.isDiskFull && command.isWrite && !onlyRemoves(request)) {
       throw new RefusedError('the disk has no room for what the script writes', Outcome.full);
     }
+    if (command.isWrite) context.keyspace.logGrowth.check(context.keyspace.transaction, 1);
     this.#calls += 1;
     if (this.#calls % CALLS_BETWEEN_CHECKS === 0) this.#checkTime();
     const outer = { request: context.request, reply: context.reply, commandName: context.commandName };

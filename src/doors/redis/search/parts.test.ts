@@ -1,6 +1,7 @@
 /** What bounds the work and the memory of indexes and searches. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Transaction } from '../../../tablet/operation.ts';
+import { answerShare } from '../../common/gathering.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { JsonPath } from '../json/json-path.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
@@ -10,7 +11,6 @@ import { Document } from './document.ts';
 import { INDEXED_BYTES_MAX } from './extraction.ts';
 import { IndexPart } from './index-part.ts';
 import { plansOf } from './plan.ts';
-import { answerShare } from '../../common/gathering.ts';
 import { Ranking } from './ranking.ts';
 import { Schema } from './schema.ts';
 import { SearchRequest } from './search-request.ts';
