@@ -185,6 +185,14 @@ test('a client that does not read is not fetched for, takes no room at the leade
   expect(await read(client, 300)).toEqual(times(300, VALUE));
 });
 
+test('its resting reads do not keep it from being closed as idle', async () => {
+  await send(times(300, 'GET a'));
+  await expect.poll(() => evaluations('get'), WAIT).toBeGreaterThan(0);
+  await settle();
+  await (await doors.single()).line('CONFIG SET timeout 1');
+  await expect.poll(() => connections().length, WAIT).toBe(0);
+});
+
 test('its reads do not wait beyond a change of rights', async () => {
   await send(times(150, 'GET a'));
   await expect.poll(() => evaluations('get'), WAIT).toBeGreaterThan(0);
