@@ -1,8 +1,10 @@
 /** Commands that hold a collection in memory, on a node that has room for a few hundred elements. */
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { formatCursor } from '../execution/scan.ts';
 import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { bulkPayload } from '../protocol/resp-reader.ts';
+import { slotOfString } from '../protocol/slot.ts';
 import { encode, type RawClient } from '../raw-client.test-support.ts';
 import { commandLimit } from './gathering.ts';
 
@@ -193,4 +195,22 @@ test('the entries that a group gets again, or that several streams give, are cou
   ])
     expect(await client.line(line), line).toMatch(REFUSAL);
   expect(await client.line('XREADGROUP GROUP g c COUNT 4 STREAMS long 0')).toHaveLength(1);
+});
+
+test('a SCAN that has lost its bookmark is not refused for its COUNT', async () => {
+  commandLimit.bytes_max = 5_000_000;
+  const other = await doors.single();
+  const keys = Array.from({ length: 600 }, (_, at) => `{lost}${at}`.padEnd(10_000));
+  for (const key of keys) await other.call('SET', key, 'v');
+  const found: string[] = [];
+  // In order of the hashes, from the start.
+  let cursor = formatCursor({ slot: slotOfString('lost'), position: 1 });
+  do {
+    const reply = await other.call('SCAN', cursor, 'MATCH', '*{lost}*', 'COUNT', 1e6);
+    expect(reply).toHaveLength(2);
+    const [next, part] = reply as [string, string[]];
+    found.push(...part);
+    cursor = next;
+  } while (cursor !== '0');
+  expect([found.length, new Set(found).size]).toEqual([600, 600]);
 });

@@ -11,6 +11,7 @@
  * A scan without a bookmark begins the slot again in order of the hashes. That needs no state, so it ends however often leaders change.
  */
 
+import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { GatheredTexts } from '../collections/gathering.ts';
@@ -137,9 +138,27 @@ function scanSlot(
   }
   const step = scanInStoredOrder(context, { slot, position }, wanted, filter, keys);
   if (step !== undefined) return step;
-  const hash_min = position < POSITION_RANGE ? position : 0;
-  // Hashes are spread evenly, so a part of their range has that part of the keys, and no others need to be held.
-  const hashEnd = hash_min + Math.ceil(POSITION_RANGE * Math.max(wanted / size, 1 / PARTS_MAX));
+  const from = { slot, position: position < POSITION_RANGE ? position : 0 };
+  let part = partByHashes(context, from, Math.max(wanted / size, 1 / PARTS_MAX), filter);
+  part ??= partByHashes(context, from, 1 / PARTS_MAX, filter);
+  assert(part !== undefined, 'the least part is not given up');
+  for (const key of part.keys) keys.push(key);
+  return part;
+}
+
+/**
+ * Hashes are spread evenly, so a `fraction` of their range has that part of the keys, and no others need to be held. Undefined when they
+ * are too many bytes for a step, and a smaller part is allowed.
+ */
+function partByHashes(
+  context: CommandContext,
+  { slot, position: hash_min }: ScanPlace,
+  fraction: number,
+  filter: ScanFilter,
+): { keys: string[]; looked: number; rest: number } | undefined {
+  const hashEnd = hash_min + Math.ceil(POSITION_RANGE * fraction);
+  const bytes_max = fraction > 1 / PARTS_MAX ? STEP_BYTES_MAX.value : Number.POSITIVE_INFINITY;
+  const keys = new GatheredTexts();
   let [looked, rest] = [0, POSITION_RANGE];
   context.keyspace.scanSlot(slot, (key, value) => {
     const hash = scanHash(key);
@@ -148,9 +167,9 @@ function scanSlot(
       looked += 1;
       if (passes(filter, key, value)) keys.push(key);
     }
-    return true;
+    return keys.bytes <= bytes_max;
   });
-  return { looked, rest: rest === POSITION_RANGE ? -1 : rest };
+  return keys.bytes > bytes_max ? undefined : { keys: keys.texts, looked, rest: rest === POSITION_RANGE ? -1 : rest };
 }
 
 /** Undefined when the step has to go in order of the hashes. */
