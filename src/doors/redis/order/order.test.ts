@@ -509,11 +509,13 @@ test('a connection takes no more commands than its slices of scripts get through
 test('the commit of prepared messages is sent again, and meanwhile they do not count as each subscriber’s memory', async () => {
   const [writer, listener] = [await doors.single(1), await doors.single(2)];
   await listener.line('SUBSCRIBE c');
+  const buffered = (): number => Reflect.get(doors.doors[1]?.clients.all()[0] ?? {}, 'bufferedBytes');
+  const ofSubscription = buffered();
   const router = doors.cluster.router(1);
   const call = router.call.bind(router);
   router.call = (...args) => (Buffer.from(args[2]).includes('COMMIT') ? args[3](null, false) : call(...args));
   await pipeline(writer, 'SET b 1|PUBLISH c one|SET a 1|PUBLISH c two|SET b 2');
   router.call = call;
-  expect.soft(Reflect.get(doors.doors[1]?.clients.all()[0] ?? {}, 'bufferedBytes')).toBe(0);
+  expect.soft(buffered()).toBe(ofSubscription);
   expect([await nextMessage(listener), await nextMessage(listener)]).toEqual(['one', 'two']);
 });
