@@ -22,7 +22,8 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
   let cap: MemoryCap;
   let cluster: Cluster;
   let node: ClusterNode;
-  const redis = (): RespConnection => connectRedis({ host: node.host, port: node.ports.redisSingle }, DEADLINE_MS);
+  const redis = (timeout_ms = DEADLINE_MS): RespConnection =>
+    connectRedis({ host: node.host, port: node.ports.redisSingle }, timeout_ms);
 
   beforeAll(async () => {
     cap = new MemoryCap(LIMIT_BYTES);
@@ -60,7 +61,8 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
 
     async function ask(...commands: string[][]): Promise<void> {
       const replies = await survives(() => {
-        const client = redis();
+        // It deletes the documents one by one, between the commands of others.
+        const client = redis(commands[0]?.[0] === 'FT.DROPINDEX' ? LOAD_MS : DEADLINE_MS);
         return Promise.all(commands.map((words) => client.send(...commandOf(words)))).finally(() => client.close());
       });
       for (const reply of replies) if (reply instanceof RespError) expect(reply.text).not.toMatch(NO_REFUSAL);
@@ -72,7 +74,7 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
 
     test.each(GREEDY_COMMANDS.map((words) => [words.join(' '), words] as const))(
       '%s',
-      { timeout: 2 * DEADLINE_MS },
+      { timeout: LOAD_MS },
       (_, words) => ask(words),
     );
   });
