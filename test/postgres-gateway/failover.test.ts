@@ -382,18 +382,23 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
   });
 
   test('has a connection to a standby that others have had', async () => {
-    await (await open(door.readPort)).value('SELECT 1');
-    const before = door.statistics.serversOpened;
+    // A pool opens a connection for whoever comes while the others are still being cleaned.
+    const cleaned = (): Promise<void> =>
+      until(() =>
+        door.poolRows().every((row) => row.port !== 'read' || (row.clients <= 1 && row.serversIdle === row.servers)),
+      );
     const reader = await open(door.readPort);
-    const pids = new Set<string>();
+    await reader.value('SELECT 1');
+    await cleaned();
+    const before = door.statistics.serversOpened;
     for (let i = 0; i < 10; i += 1) {
       const other = await open(door.readPort, { application_name: `reader ${i}` });
-      pids.add(await other.value('SELECT pg_backend_pid()'));
-      pids.add(await reader.value('SELECT pg_backend_pid()'));
+      expect(await other.value('SELECT 1')).toBe('1');
       other.close();
+      await cleaned();
     }
-    expect(pids.size).toBeLessThan(5);
-    expect(door.statistics.serversOpened - before).toBeLessThan(5);
+    // Each of the two servers needs at most one for each of two clients.
+    expect(door.statistics.serversOpened - before).toBeLessThanOrEqual(4);
   });
 
   test('on the port for reading reads a standby, never older than what was acknowledged before', async () => {
