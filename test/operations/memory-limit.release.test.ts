@@ -61,8 +61,7 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
 
     async function ask(...commands: string[][]): Promise<void> {
       const replies = await survives(() => {
-        // It deletes the documents one by one, between the commands of others.
-        const client = redis(commands[0]?.[0] === 'FT.DROPINDEX' ? LOAD_MS : DEADLINE_MS);
+        const client = redis();
         return Promise.all(commands.map((words) => client.send(...commandOf(words)))).finally(() => client.close());
       });
       for (const reply of replies) if (reply instanceof RespError) expect(reply.text).not.toMatch(NO_REFUSAL);
@@ -74,7 +73,7 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
 
     test.each(GREEDY_COMMANDS.map((words) => [words.join(' '), words] as const))(
       '%s',
-      { timeout: LOAD_MS },
+      { timeout: 2 * DEADLINE_MS },
       (_, words) => ask(words),
     );
   });

@@ -116,8 +116,8 @@ export const purgeStep = {
     const candidates: Candidates = new Candidates(place, request, {
       visit({ key, bytes, valueBytes }) {
         keys.push(key);
-        // To remove its terms costs far more than to read it.
-        candidates.allowance.spend(4, 32 * bytes.length + valueBytes);
+        // To remove its terms costs far more than to read it. Its name has none.
+        candidates.allowance.spend(4, 32 * (bytes.length - key.length) + key.length + valueBytes);
       },
     });
     const cursor = candidates.piece(progress.cursor);
