@@ -8,6 +8,7 @@ import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { type Capacities, folkmootCapacity, redisCapacity, WORKLOADS } from './scale/capacity.ts';
 import { measureGrowth } from './scale/growth.ts';
+import { besideSeparateClusters, WRITES } from './scale/separate.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { spreadOf } from './statistics.ts';
 
@@ -23,6 +24,7 @@ const flags = Flags.parse('Measures the capacity of 3, 6 and 9 nodes, and what c
     default: '3',
     help: 'also measures the smallest size with so many capped processes a node; 1 leaves it out',
   },
+  separate: { default: '3', help: 'rounds of nine nodes beside three clusters of three; 0 leaves it out' },
   megabytes: { default: '1024', help: 'data of the cluster that grows; 0 leaves it out' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
 });
@@ -33,6 +35,24 @@ const method = {
   cores: flags.number('cores'),
 };
 const sizes = flags.list('sizes').map(Number);
+
+function cell(values: readonly number[], digits: number): string {
+  const { median, min, max } = spreadOf(values);
+  const text = (value: number): string => Number(value.toPrecision(digits)).toLocaleString('en-US');
+  return values.length > 1 ? `${text(median)} (${text(min)}–${text(max)})` : text(median);
+}
+
+async function separateTable(rounds: number): Promise<string[]> {
+  const rates = await besideSeparateClusters(REPOSITORY, join(folder, 'separate'), { ...method, rounds });
+  const rows = WRITES.map((work) => {
+    const { joint, separate } = rates[work];
+    record(`${work}, cheap load`, 'nine nodes', joint);
+    record(`${work}, cheap load`, 'three clusters', separate);
+    const ratios = joint.map((rate, round) => rate / (separate[round] as number));
+    return `| ${TITLES[work]} | ${cell(joint, 3)} | ${cell(separate, 3)} | ${cell(ratios, 2)} |`;
+  });
+  return ['| a second | nine nodes | three clusters of three | ratio |', '|---|--:|--:|--:|', ...rows];
+}
 
 async function capacityTable(): Promise<string[]> {
   const data = join(folder, 'data');
@@ -55,11 +75,6 @@ async function capacityTable(): Promise<string[]> {
     console.log(`Folkmoot, ${machines} machines with ${processes} processes: ${JSON.stringify(capacities)}`);
     for (const work of WORKLOADS) record(`${work}, ${machines} nodes`, 'several processes', capacities[work]);
   }
-  const cell = (values: readonly number[], digits: number): string => {
-    const { median, min, max } = spreadOf(values);
-    const text = (value: number): string => Number(value.toPrecision(digits)).toLocaleString('en-US');
-    return values.length > 1 ? `${text(median)} (${text(min)}–${text(max)})` : text(median);
-  };
   const rows = WORKLOADS.flatMap((work) =>
     sides.map((side) => {
       const at = (size: number): number[] => side.bySize[size]?.[work] ?? [];
@@ -74,4 +89,5 @@ async function capacityTable(): Promise<string[]> {
 
 endServersWithThisProcess(() => rmSync(folder, { recursive: true, force: true }));
 if (flags.number('rounds') > 0) console.log(`${(await capacityTable()).join('\n')}\n`);
+if (flags.number('separate') > 0) console.log(`${(await separateTable(flags.number('separate'))).join('\n')}\n`);
 if (flags.number('megabytes') > 0) console.log((await measureGrowth(flags.number('megabytes'))).join('\n'));

@@ -129,7 +129,7 @@ export const PLAN: readonly Benchmark[] = [
     steps: [
       {
         command: 'scale --sizes=3,9 --seconds=3 --megabytes=256',
-        smoke: '--rounds=1 --seconds=1 --megabytes=2',
+        smoke: '--rounds=1 --separate=1 --seconds=1 --megabytes=2',
         needs: ['redis', 'redis-cli', 'root'],
       },
       { command: 'processes --seconds=2', smoke: '--rounds=1 --seconds=1', needs: [] },

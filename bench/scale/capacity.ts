@@ -13,7 +13,7 @@ import { REDIS_PROGRAM } from '../speed/subjects.ts';
 import { sum } from '../statistics.ts';
 
 const CLIENTS_A_NODE = 32;
-const KEYS_A_NODE = 10_000;
+export const KEYS_A_NODE = 10_000;
 const REPLICAS = 2;
 const SETTLE_TIMEOUT_MS = 30_000;
 /** Until a node's code is compiled it costs several times as much. */
@@ -31,6 +31,15 @@ export const WORKLOADS = ['get-50', 'set-50', 'set-50-p16'] as const;
 /** The figure of each round. */
 export type Capacities = Record<(typeof WORKLOADS)[number], number[]>;
 
+export function createCluster(root: string, folder: string, nodes: number, processes = 1): Promise<FolkmootCluster> {
+  const flags = [`--tablets=${4 * nodes * processes}`, '--postgres=off', '--split-bytes=0'];
+  return FolkmootCluster.create({ root, folder, nodeCount: nodes, processes, flags });
+}
+
+export function pointFor(work: string, nodes: number): Point {
+  return { ...(POINTS.find(({ name }) => name === work) as Point), clients: CLIENTS_A_NODE * nodes };
+}
+
 export async function folkmootCapacity(
   root: string,
   folder: string,
@@ -38,8 +47,7 @@ export async function folkmootCapacity(
   method: Method,
   processes = 1,
 ): Promise<Capacities> {
-  const flags = [`--tablets=${4 * nodes * processes}`, '--postgres=off', '--split-bytes=0'];
-  const cluster = await FolkmootCluster.create({ root, folder, nodeCount: nodes, processes, flags });
+  const cluster = await createCluster(root, folder, nodes, processes);
   try {
     return await measure(cluster, nodes * processes, method, (cpu_us) => Math.max(...cpu_us));
   } finally {
@@ -86,14 +94,10 @@ async function measure(
   busiest: (cpu_us: readonly number[]) => number,
 ): Promise<Capacities> {
   const keys = KEYS_A_NODE * nodes;
-  const pointOf = (name: string): Point => ({
-    ...(POINTS.find((each) => each.name === name) as Point),
-    clients: CLIENTS_A_NODE * nodes,
-  });
   await fill(target, keys);
   // Reads come last here and first below, after the flush, so that they do not pay for storing the writes.
   for (const name of WORKLOADS.toReversed()) {
-    await measurePoint(target, pointOf(name), keys, { warmup_ms: 0, window_ms: WARMUP_MS[target.side] });
+    await measurePoint(target, pointFor(name, nodes), keys, { warmup_ms: 0, window_ms: WARMUP_MS[target.side] });
   }
   if (!IS_SMOKE) await target.untilStored();
   await settle(target.pids, SETTLE_TIMEOUT_MS);
@@ -103,7 +107,7 @@ async function measure(
   try {
     for (const name of WORKLOADS) {
       for (let round = 0; round < rounds; round++) {
-        const result = await measurePoint(target, pointOf(name), keys, { warmup_ms: window_ms / 3, window_ms });
+        const result = await measurePoint(target, pointFor(name, nodes), keys, { warmup_ms: window_ms / 3, window_ms });
         if (result.errors > 0) throw new Error(`${target.side} refused ${result.errors}: ${result.errorSamples[0]}`);
         capacities[name].push(cores > 0 ? result.opsPerSecond : 1e6 / busiest(result.serverCpu_us));
       }

@@ -51,6 +51,8 @@ export interface ClusterRecord extends ZoneOrder {
   readonly ownTabletCount?: number;
   /** The `membershipVersion` at which an operator has last merged tablets: until it changes, their number is left alone. */
   readonly mergedByHandAt?: number;
+  /** The machines that share their tablets (placement/copysets.ts), as the planner last found them. From version 7 on. */
+  readonly copysets?: readonly (readonly NodeId[])[];
   readonly nextNode: NodeId;
   readonly nextTablet: TabletId;
   /** The cluster version (cluster-version.ts); 1 when left out. */

@@ -106,8 +106,9 @@ test('100 nodes with 5,000 tablets settle after growth and shrinking, and keep s
 }, () => {
   const model = new Model('abc'.repeat(34).slice(0, 100), 90, 5_000);
   const grown = model.settle();
-  expect(Math.max(...grown.replicas) - Math.min(...grown.replicas)).toBeLessThanOrEqual(5);
-  expect(Math.max(...grown.leaders) - Math.min(...grown.leaders)).toBeLessThanOrEqual(2);
+  // The zones of 33 nodes have 152 replicas on each.
+  expect(Math.max(...grown.replicas)).toBeLessThanOrEqual(155);
+  expect(Math.max(...grown.leaders)).toBeLessThanOrEqual(52);
   // The ten new nodes hold 1,500 replicas.
   expect(grown.copies).toBeLessThan(1_800);
   expect(grown.rounds).toBeLessThan(200);
@@ -127,8 +128,9 @@ test('a move that is stuck on a drained node does not keep leaders from being sp
   expect(model.plan().changes).not.toEqual([]);
 });
 
+/** At cluster version 6, where no replica has to move into a copyset. */
 function placedOn(placed: readonly string[], zones = 'aaaaaaaaa'): Model {
-  const model = new Model(zones, zones.length, placed.length);
+  const model = new Model(zones, zones.length, placed.length, 3, 6);
   for (const [id, nodes] of placed.entries()) model.place(id, [...nodes].map(Number));
   return model;
 }
@@ -205,5 +207,7 @@ test('a leader hands over only to better zones, the best first, and that of the 
   expect(ofMetadata()).toEqual([[2], [], []]);
   model.wish({ type: 'setPreferredZone', zone: 'b' });
   expect(ofMetadata()).toEqual([[], [], []]);
-  expect(JSON.stringify(model.state.cluster)).toBe('{"replicationFactor":3,"preferredZone":"b","inheritsZones":false}');
+  expect(JSON.stringify(model.state.cluster)).toBe(
+    '{"replicationFactor":3,"nextTablet":0,"version":7,"preferredZone":"b","inheritsZones":false}',
+  );
 });

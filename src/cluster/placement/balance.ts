@@ -8,8 +8,8 @@
  *  5. nodes are the preferred leader of equally many tablets and requests.
  *
  * A node takes a few replicas at a time, so what comes first in this list comes first in the cluster. No move of 2 to 4 brings a
- * tablet's replicas closer together. Each of 3 lowers the crossings of lanes, and none of 4 raises them. Each of 4 and 5 lowers the sum
- * of the squared loads. So they end, and none undoes another.
+ * tablet's replicas closer together. Each of 3 lowers the crossings of lanes, and none of 4 raises them. Each of 4 relieves the fullest
+ * node that it touches, and each of 5 lowers the sum of the squared loads. So they end, and none undoes another.
  */
 
 import { nodeOf } from '../../tablet/replica-id.ts';
@@ -23,6 +23,7 @@ import { REPLICA_BYTES } from './loads.ts';
 import { anchorsAmong, chooseMembers, coverage, preferredFirst, type Site, without } from './members.ts';
 import { isPinned } from './repair.ts';
 import { closeness, crowding, spread, zoneCloseness } from './spread.ts';
+import { survivalOf, survivesNoLess } from './survival.ts';
 
 const LEADER_MOVES_MAX = 16;
 /** Sizes are estimates: a move must close a gap of so many times what it moves, and of this part of a node's data on top. */
@@ -43,12 +44,32 @@ export function misplacedTablets({ nodes, tablets }: Metadata): TabletRecord[] {
 
 const leaderOf = (tablet: TabletRecord): NodeId => nodeOf(preferredLeader(tablet) ?? 0);
 
+function narrows(gap: number, bytes: number): boolean {
+  return gap > GAP_FACTOR * (REPLICA_BYTES + bytes);
+}
+
+function isAsSafe(before: readonly Site[], after: readonly Site[]): boolean {
+  if (crowding(after) > crowding(before) || coverage(after) < coverage(before)) return false;
+  const survival = survivalOf(before);
+  return survivesNoLess(survival, survivalOf(after), survival);
+}
+
 /** A replica that may move, with where the tablet's other ones are. */
 interface Held {
   readonly tablet: TabletRecord;
   readonly bytes: number;
   readonly others: readonly Site[];
+  /** Those as text, to compare them. */
+  readonly otherIds: string;
   readonly closeness: number;
+}
+
+/** Each of `before` gives its replica to the one at its place in `after`. */
+interface Move {
+  readonly before: readonly Site[];
+  readonly after: readonly Site[];
+  /** Between the fullest giver and the fullest taker, since an empty node must not draw tablets to mates that are full. */
+  readonly gap: number;
 }
 
 export class Balance {
@@ -82,8 +103,8 @@ export class Balance {
     this.#relieveFullNodes();
     // A removal changes what is even.
     if ([...state.nodes.values()].some(({ id, leaving }) => leaving === true && conditions.isAlive(id))) return;
-    this.#straighten();
-    this.#evenOutReplicas();
+    // Who holds too much is known only when the tablets are in their lanes.
+    if (!this.#straighten()) this.#evenOutReplicas();
     this.#evenOutLeaders();
   }
 
@@ -119,21 +140,45 @@ export class Balance {
     }
   }
 
-  /** Into the lane of one of its replicas: that which leaves the nodes most even. */
-  #straighten(): void {
-    const { lanes } = this.#draft;
-    for (const tablet of [...this.#movable]) {
+  /**
+   * Into the lane of one of its replicas: that which needs the fewest copies, until it has its share. Only tablets that are in one lane
+   * count towards that, since the others are yet to move. True while some tablet is on its way, or waits for its turn.
+   */
+  #straighten(): boolean {
+    const { lanes, loads, state, staying, changes } = this.#draft;
+    const crossingsOf = (tablet: TabletRecord): number => lanes.crossings(this.#draft.membersOf(tablet));
+    const crossing = [...this.#movable].filter((tablet) => crossingsOf(tablet) > 0);
+    if (crossing.length === 0) return false;
+    const settled = new Map<NodeId, number>();
+    const settle = (tablet: TabletRecord, nodes: readonly NodeId[]): void => {
+      for (const node of nodes) settled.set(node, (settled.get(node) ?? 0) + REPLICA_BYTES + loads.bytesOf(tablet));
+    };
+    for (const tablet of new Map([...state.tablets, ...changes]).values())
+      if (crossingsOf(tablet) === 0) settle(tablet, nodesOf(tablet));
+    const share = staying.reduce((sum, { id }) => sum + loads.weight(id), 0) / staying.length;
+    let isUnderWay = false;
+    for (const tablet of crossing) {
       const members = this.#draft.membersOf(tablet);
-      const crossings = lanes.crossings(members);
-      if (crossings === 0) continue;
+      const [crossings, weight] = [lanes.crossings(members), REPLICA_BYTES + loads.bytesOf(tablet)];
       const [best] = members
         .map((lead) => lanes.following(lead, members))
-        .filter((sites) => lanes.crossings(sites) < crossings)
-        .map((sites) => ({ sites, gain: this.#gain(tablet, members, sites) }))
-        .sort((a, b) => b.gain - a.gain);
+        .filter((sites) => lanes.crossings(sites) < crossings && isAsSafe(members, sites))
+        .map((sites) => {
+          const peak = Math.max(share, ...sites.map(({ id }) => (settled.get(id) ?? 0) + weight));
+          return { sites, peak, takers: without(sites, members) };
+        })
+        .sort((a, b) => a.peak - b.peak || a.takers.length - b.takers.length);
       // It waits for the best lane, rather than take a worse one and move again.
-      if (best !== undefined && this.#canTake(tablet, without(best.sites, members))) this.#place(tablet, best.sites);
+      if (best === undefined || !best.takers.every(({ id }) => this.#draft.canTake(id, tablet, 'optional'))) continue;
+      isUnderWay = true;
+      if (best.takers.some(({ id }) => this.#draft.isBusy(id))) continue;
+      this.#place(tablet, best.sites);
+      settle(
+        tablet,
+        best.sites.map(({ id }) => id),
+      );
     }
+    return isUnderWay;
   }
 
   #evenOutReplicas(): void {
@@ -156,22 +201,22 @@ export class Balance {
 
   /** Moves the largest replica that narrows the gap between two nodes. Where that changes its lane, the tablet's others come along. */
   #evenOut(from: NodeId, to: NodeId): boolean {
-    const { loads, lanes } = this.#draft;
+    const { loads } = this.#draft;
     const gap = this.#gap(from, to);
-    const narrows = (bytes: number): boolean => gap > GAP_FACTOR * (REPLICA_BYTES + bytes);
-    if (!narrows(0)) return false;
-    const target = this.#draft.siteOf(to);
+    if (!narrows(gap, 0)) return false;
+    const [giver, target] = [this.#draft.siteOf(from), this.#draft.siteOf(to)];
     const offered = this.#offered(from, target);
     const smallest = offered.at(-1);
     if (smallest === undefined || !loads.hasRoom(to, smallest.tablet, 'optional')) return false;
+    // Most tablets of a node have the same members.
+    const moves = new Map<string, Move | null>();
     for (const held of offered) {
-      const { tablet, others } = held;
-      if (!narrows(held.bytes) || closeness(target, others) > held.closeness || others.includes(target)) continue;
-      if (!this.#movable.has(tablet) || hasSiblingAmong(target, others)) continue;
-      const before = [this.#draft.siteOf(from), ...others];
-      const after = [target, ...lanes.following(target, others)];
-      if (lanes.crossings(after) > lanes.crossings(before) || this.#gain(tablet, before, after) <= 0) continue;
-      if (!this.#canTake(tablet, without(after, before))) continue;
+      const { tablet, bytes } = held;
+      if (!narrows(gap, bytes)) continue;
+      const move = moves.getOrInsertComputed(held.otherIds, () => this.#moveOf(held, giver, target));
+      if (move === null || !narrows(move.gap, bytes) || !this.#movable.has(tablet)) continue;
+      const { before, after } = move;
+      if (!without(after, before).every(({ id }) => this.#draft.canTake(id, tablet, 'optional'))) continue;
       this.#place(
         tablet,
         this.#draft.membersOf(tablet).map((site) => after[before.indexOf(site)] as Site),
@@ -181,22 +226,27 @@ export class Balance {
     return false;
   }
 
+  /** Null where no tablet with these members may go that way, however small it is. */
+  #moveOf(held: Held, giver: Site, target: Site): Move | null {
+    const { loads, lanes } = this.#draft;
+    const { others } = held;
+    if (closeness(target, others) > held.closeness || others.includes(target) || hasSiblingAmong(target, others))
+      return null;
+    const [before, after] = [
+      [giver, ...others],
+      [target, ...lanes.following(target, others)],
+    ];
+    const takers = without(after, before);
+    const fullest = (sites: readonly Site[]): NodeId =>
+      sites.reduce((a, b) => (loads.weight(b.id) > loads.weight(a.id) ? b : a)).id;
+    const gap = this.#gap(fullest(without(before, after)), fullest(takers));
+    if (!narrows(gap, 0) || takers.some(({ id }) => this.#draft.isBusy(id))) return null;
+    return lanes.crossings(after) <= lanes.crossings(before) && isAsSafe(before, after) ? { before, after, gap } : null;
+  }
+
   #gap(from: NodeId, to: NodeId): number {
     const { loads } = this.#draft;
     return loads.weight(from) - loads.weight(to) - GAP_PART * loads.dataBytes(from);
-  }
-
-  /** By how much the gaps are wider than they must be, when each of `before` gives its replica to the one at its place in `after`. */
-  #gain(tablet: TabletRecord, before: readonly Site[], after: readonly Site[]): number {
-    const least = GAP_FACTOR * (REPLICA_BYTES + this.#draft.loads.bytesOf(tablet));
-    return before.reduce((sum, { id }, at) => {
-      const to = (after[at] as Site).id;
-      return to === id ? sum : sum + this.#gap(id, to) - least;
-    }, 0);
-  }
-
-  #canTake(tablet: TabletRecord, sites: readonly Site[]): boolean {
-    return sites.every(({ id }) => !this.#draft.isBusy(id) && this.#draft.canTake(id, tablet, 'optional'));
   }
 
   /** Only when no replica is on its way: moves take the preference along. */
@@ -242,7 +292,8 @@ export class Balance {
     const held = (this.#movableAt.get(node) ?? [])
       .map((tablet) => {
         const others = draft.membersOf(tablet).filter(({ id }) => id !== node);
-        return { tablet, bytes: draft.loads.bytesOf(tablet), others, closeness: closeness(draft.siteOf(node), others) };
+        const [bytes, otherIds] = [draft.loads.bytesOf(tablet), others.map(({ id }) => id).join()];
+        return { tablet, bytes, others, otherIds, closeness: closeness(draft.siteOf(node), others) };
       })
       .sort((a, b) => b.bytes - a.bytes);
     this.#heldAt.set(node, held);

@@ -7,7 +7,7 @@ import type { Logger } from '../../base/log.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { membershipVersion } from '../metadata/membership-changes.ts';
-import { type Metadata, putChanges, putTablet } from '../metadata/metadata.ts';
+import { type Metadata, putChanges, putCluster, putTablet } from '../metadata/metadata.ts';
 import { nodesOf, outgoing } from '../metadata/tablet-record.ts';
 import { LOAD_WINDOW_MS, type NodeId, type TabletId } from '../view.ts';
 import { type Conditions, sitesOf } from './conditions.ts';
@@ -171,18 +171,19 @@ export class Balancer {
     const { metadata, logger, stateOf } = this.#options;
     if (isSurveyDue) await this.#survey();
     const inputs = this.#inputs();
-    const { changes, waits } = planMoves(metadata.state, this.conditions(metadata.state));
+    const { changes, waits, cluster } = planMoves(metadata.state, this.conditions(metadata.state));
     this.#isWaiting = waits.some(({ nodes }) => nodes.some((node) => stateOf(node) !== 'dead'));
     // What is sent, or waits, rests on the room of now.
     if (!isSurveyDue && changes.length + waits.length > 0) return await this.#plan(true);
-    if (changes.length === 0) {
+    if (changes.length === 0 && cluster === undefined) {
       this.#settled = inputs;
       return;
     }
     const records = await metadata.write((transaction, newest) => {
-      const moves = planMoves(newest, this.conditions(newest)).changes;
-      for (const record of moves) putTablet(transaction, record);
-      return moves;
+      const plan = planMoves(newest, this.conditions(newest));
+      if (plan.cluster !== undefined) putCluster(transaction, plan.cluster);
+      for (const record of plan.changes) putTablet(transaction, record);
+      return plan.changes;
     });
     for (const record of records) logger.info({ tablet: record.id, nodes: nodesOf(record) }, 'balancing a tablet');
   }

@@ -42,7 +42,10 @@ function mayHeal({ nodes, tablets }: Metadata, isAlive: (node: NodeId) => boolea
 }
 
 /** The nodes as groups with data see them. An operator has given up a leaving node, so nobody waits long for it. */
-export function sitesOf(state: Metadata, { isAlive, isGone, isLost }: Conditions): Map<NodeId, Site> {
+export function sitesOf(
+  state: Metadata,
+  { isAlive, isGone, isLost }: Pick<Conditions, 'isAlive' | 'isGone' | 'isLost'>,
+): Map<NodeId, Site> {
   const heals = mayHeal(state, isAlive);
   const siteOf = ({ id, zone, host, leaving, sibling }: NodeRecord): Site => ({
     id,

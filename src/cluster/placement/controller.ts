@@ -15,7 +15,7 @@ import { finishRemoval, leavingNode, metadataReplica } from '../metadata/members
 import { type Metadata, type NodeRecord, putCluster, putTablet } from '../metadata/metadata.ts';
 import { hasAnswered, isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
 import type { NodeId } from '../view.ts';
-import { emptyTablet } from './empty-tablet.ts';
+import { emptyTablets } from './empty-tablets.ts';
 import { isReadyForTablets, withInitialProcesses } from './forming.ts';
 import { type Site, without } from './members.ts';
 import { slotsOf } from './spread.ts';
@@ -96,8 +96,8 @@ export class MetadataController {
       .write((transaction, state) => {
         if (state.cluster === null || state.tablets.size > 0) return 0;
         const cluster = withInitialProcesses(state.cluster, state, isCountChosen);
-        for (let number = 0; number < cluster.tabletCount; number++)
-          putTablet(transaction, emptyTablet(state, number, slotsOf(number, cluster.tabletCount)));
+        const spans = Array.from({ length: cluster.tabletCount }, (_, number) => slotsOf(number, cluster.tabletCount));
+        for (const tablet of emptyTablets(state, spans)) putTablet(transaction, tablet);
         putCluster(transaction, { ...cluster, nextTablet: cluster.nextTablet + cluster.tabletCount });
         return cluster.tabletCount;
       })

@@ -7,6 +7,7 @@ import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import { awaitingNodes, incoming, isConfirmed, nodesOf } from '../metadata/tablet-record.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import { type Conditions, sitesOf } from './conditions.ts';
+import { type Copysets, copysetsOf, intactCopysets } from './copysets.ts';
 import { Lanes } from './lanes.ts';
 import { Loads, type Urgency } from './loads.ts';
 import type { Site } from './members.ts';
@@ -32,7 +33,8 @@ export class Draft {
   readonly staying: readonly Site[];
   /** How many machines those run on. */
   readonly machines: number;
-  readonly lanes: Lanes<Site>;
+  readonly copysets: Copysets;
+  readonly lanes: Lanes;
   readonly #sites: ReadonlyMap<NodeId, Site>;
   readonly #best: Survival[] = [];
   /** The nodes of the copies that may never end, because their tablets may lack a majority. */
@@ -45,7 +47,12 @@ export class Draft {
     this.#sites = sitesOf(state, conditions);
     this.staying = [...this.#sites.values()].filter(({ isLeaving }) => !isLeaving);
     this.machines = countMachines(this.staying);
-    this.lanes = new Lanes(this.staying.filter(({ isLost }) => !isLost));
+    this.copysets = copysetsOf(state.cluster, this.staying);
+    this.lanes = new Lanes(
+      this.staying.filter(({ isLost }) => !isLost),
+      intactCopysets(state.cluster, this.copysets, this.staying),
+      (node) => this.loads.weight(node),
+    );
     this.#stalled = [...state.tablets.values()]
       .filter((tablet) => !isConfirmed(tablet) && !canDoWithout(tablet, (node) => !conditions.isAlive(node)))
       .flatMap((tablet) => incoming(tablet).map(nodeOf));

@@ -2,6 +2,7 @@
 
 import { NO_PORTS } from '../../base/ports.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
+import { NEWEST_VERSION } from '../cluster-version.ts';
 import { byMachine, numberOf, processesOf } from '../machines.ts';
 import { leavingNode, tabletOf } from '../metadata/membership-changes.ts';
 import {
@@ -14,9 +15,10 @@ import {
 } from '../metadata/metadata.ts';
 import { isConfirmed, nodesOf } from '../metadata/tablet-record.ts';
 import type { Conditions } from './conditions.ts';
+import { emptyTablets } from './empty-tablets.ts';
 import { NO_SIZES, RESERVE_BYTES } from './loads.ts';
 import { type Plan, planMoves } from './planner.ts';
-import { placeTablet, slotsOf } from './spread.ts';
+import { slotsOf } from './spread.ts';
 import { decide, repaired, type Wish } from './wishes.ts';
 
 export const WELL: Conditions = {
@@ -46,17 +48,14 @@ export class Model {
   conditions: Partial<Conditions> = {};
 
   /** One node for each letter of `zones`, and the tablets on the first `founders` of them. */
-  constructor(zones: string, founders: number, count = 12, replicationFactor = 3) {
+  constructor(zones: string, founders: number, count = 12, replicationFactor = 3, version: number = NEWEST_VERSION) {
     const nodes = [...zones].map((zone, index) => nodeIn(zone, index + 1));
-    const tablets = new Map<number, TabletRecord>();
-    for (let id = 0; id < count; id++) {
-      const placed = placeTablet(id, nodes.slice(0, founders), replicationFactor);
-      const replicas = placed.map((node) => replicaId(node, 1));
-      const generations = Object.fromEntries(placed.map((node) => [node, 1]));
-      tablets.set(id, { id, ...slotsOf(id, count), founders: replicas, replicas, confirmed: replicas, generations });
-    }
-    const cluster = { replicationFactor } as ClusterRecord;
-    this.state = { cluster, nodes: new Map(nodes.map((node) => [node.id, node])), tablets, removed: new Map() };
+    const cluster = { replicationFactor, nextTablet: 0, version } as ClusterRecord;
+    const byId = <T extends { id: number }>(records: readonly T[]) => new Map(records.map((each) => [each.id, each]));
+    const founded = { cluster, nodes: byId(nodes.slice(0, founders)), tablets: new Map(), removed: new Map() };
+    const spans = Array.from({ length: count }, (_, id) => slotsOf(id, count));
+    this.state = { ...founded, tablets: byId(emptyTablets(founded, spans)) };
+    this.state = { ...this.state, cluster: this.plan().cluster ?? cluster, nodes: byId(nodes) };
   }
 
   get tablets(): TabletRecord[] {
@@ -104,7 +103,7 @@ export class Model {
 
   step(): Plan {
     const plan = this.plan();
-    this.put(...plan.changes);
+    this.state = withTablets({ ...this.state, cluster: plan.cluster ?? this.state.cluster }, plan.changes);
     return plan;
   }
 

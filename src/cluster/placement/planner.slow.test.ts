@@ -12,8 +12,8 @@ import { countMachines, isFirstProcess, machineOf, processesOf } from '../machin
 import type { TabletRecord } from '../metadata/metadata.ts';
 import { incoming, isConfirmed, isMember, nodesOf } from '../metadata/tablet-record.ts';
 import { misplacedTablets } from './balance.ts';
-import { Lanes } from './lanes.ts';
-import { Model, nodeIn } from './model.test-support.ts';
+import { Draft } from './draft.ts';
+import { Model, nodeIn, WELL } from './model.test-support.ts';
 import type { Wish } from './wishes.ts';
 
 const GB = 1024 ** 3;
@@ -211,10 +211,8 @@ function run(seed: number, nodes: number, tablets: number, events: number, proce
   const staying = [...state.nodes.values()].filter(({ leaving }) => !leaving);
   expect(staying).toHaveLength(state.nodes.size);
   const count = Math.min(state.cluster?.replicationFactor ?? 0, countMachines(staying));
-  const lanes = new Lanes(staying);
-  expect(
-    world.model.tablets.filter((tablet) => lanes.crossings(nodesOf(tablet).map((id) => world.model.node(id))) > 0),
-  ).toEqual([]);
+  const draft = new Draft(state, WELL);
+  expect(world.model.tablets.filter((tablet) => draft.lanes.crossings(draft.membersOf(tablet)) > 0)).toEqual([]);
   expect(world.model.tablets.filter((tablet) => !isConfirmed(tablet) || tablet.replicas.length !== count)).toEqual([]);
   expect([world.model.plan().waits, misplacedTablets(state)]).toEqual([[], []]);
   const preferred = staying.filter(({ zone }) => zone === state.cluster?.preferredZone).map(({ id }) => id);

@@ -9,7 +9,8 @@
  * What cannot be done within them waits, with its cause. Metadata voters (voters.ts) and PostgreSQL servers are chosen by the same
  * function as replicas (members.ts).
  */
-import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
+import { isDeepStrictEqual } from 'node:util';
+import type { ClusterRecord, Metadata, TabletRecord } from '../metadata/metadata.ts';
 import { Balance } from './balance.ts';
 import type { Conditions } from './conditions.ts';
 import { Draft, type Wait } from './draft.ts';
@@ -20,6 +21,8 @@ export interface Plan {
   /** The records to write. */
   readonly changes: readonly TabletRecord[];
   readonly waits: readonly Wait[];
+  /** The cluster's record to write, if its copysets have changed. */
+  readonly cluster?: ClusterRecord;
 }
 
 export function planMoves(state: Metadata, conditions: Conditions): Plan {
@@ -27,5 +30,8 @@ export function planMoves(state: Metadata, conditions: Conditions): Plan {
   for (const tablet of state.tablets.values()) repair(draft, tablet);
   leadFromPreferredZone(draft);
   if (conditions.mayBalance) new Balance(draft).plan();
-  return { changes: [...draft.changes.values()], waits: draft.waits };
+  const { copysets, waits } = draft;
+  const plan = { changes: [...draft.changes.values()], waits };
+  if (state.cluster === null || isDeepStrictEqual(copysets, state.cluster.copysets ?? [])) return plan;
+  return { ...plan, cluster: { ...state.cluster, copysets } };
 }

@@ -63,16 +63,23 @@ export function slotsOf(number: number, count: number): { slotFirst: number; slo
 }
 
 /**
- * The nodes for tablet `number`, the preferred leader first. Leaders go round all processes. The other machines follow at a distance
- * that changes with every round, so that the load of a lost one falls on all others and not on one neighbour. Each takes part with
- * its process in the leader's lane (lanes.ts).
+ * The nodes for tablet `number`, the preferred leader first. Leaders go round all processes. The other machines of the leader's copyset
+ * follow at a distance that changes with every round, so that the load of a lost one falls on all of them and not on one neighbour.
+ * Each takes part with its process in the leader's lane (lanes.ts).
  */
-export function placeTablet(number: number, nodes: readonly Location[], replicas: number): NodeId[] {
+export function placeTablet(
+  number: number,
+  nodes: readonly Location[],
+  replicas: number,
+  copysets: readonly (readonly NodeId[])[] = [],
+): NodeId[] {
   assert(nodes.length > 0, 'a tablet needs a node');
   const leaders = nodes.toSorted((a, b) => numberOf(a) - numberOf(b) || machineOf(a) - machineOf(b));
   const leader = leaders[number % leaders.length] as Location;
   const round = Math.floor(number / leaders.length) + numberOf(leader) - 1;
-  const ring = [...byMachine(leaders).values()].map(
+  const copyset = copysets.find((machines) => machines.includes(machineOf(leader)));
+  const mates = leaders.filter((node) => copyset?.includes(machineOf(node)) ?? true);
+  const ring = [...byMachine(mates).values()].map(
     (processes) =>
       (processes.find((node) => numberOf(node) === numberOf(leader)) ??
         processes[round % processes.length]) as Location,

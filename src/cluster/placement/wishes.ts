@@ -68,8 +68,8 @@ export function decide(state: Metadata, wish: Wish, conditions: Conditions, vote
 
 /** The state with what the planner has to do for it at once. */
 export function repaired(state: Metadata, conditions: Conditions): Decision {
-  const { changes, waits } = planMoves(state, { ...conditions, mayBalance: false });
-  return { state: withTablets(state, changes), waits };
+  const { changes, waits, cluster = state.cluster } = planMoves(state, { ...conditions, mayBalance: false });
+  return { state: withTablets({ ...state, cluster }, changes), waits };
 }
 
 /** The node is deleted when no group has it as a member any more (controller.ts). A first process takes its machine along. */

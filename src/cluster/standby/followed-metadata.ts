@@ -27,7 +27,7 @@ import {
   putTablet,
   readMetadata,
 } from '../metadata/metadata.ts';
-import { emptyTablet } from '../placement/empty-tablet.ts';
+import { emptyTablets } from '../placement/empty-tablets.ts';
 import type { Slot } from '../view.ts';
 import { CATALOG, ChunkQueue } from './chunk-queue.ts';
 import { keysOf } from './chunks.ts';
@@ -148,11 +148,9 @@ export function replaceTablets(
   const nodes = new Map(founders.map((record) => [record.id, record]));
   const replaced = { fence: readCatalogVersion(transaction), term: term + TERMS_SKIPPED };
   for (const id of state.tablets.keys()) deleteTablet(transaction, id);
-  for (const [number, { slotFirst, slotLast, sections }] of spans.entries())
-    putTablet(transaction, {
-      ...emptyTablet({ ...state, nodes }, number, { slotFirst, slotLast }),
-      ...(sections && { sections }),
-      replaced,
-    });
+  for (const [number, tablet] of emptyTablets({ ...state, nodes }, spans).entries()) {
+    const { sections } = spans[number] as NewTablet;
+    putTablet(transaction, { ...tablet, ...(sections && { sections }), replaced });
+  }
   putCluster(transaction, { ...cluster, nextTablet: cluster.nextTablet + spans.length });
 }
