@@ -33,13 +33,32 @@ export function addEntries(view: RowView, key: ByteKey | null, slotFirst: number
   const { table } = view;
   for (const index of table.indexes) {
     const column = table.byName.get(index.column);
-    if (column === undefined || view.skipped.has(column.id) || !isIndexed(view, column, key === null)) continue;
-    const row = key ?? (column.kind === 'static' ? rowKey(view.partition, null) : view.partition + ROW_AREA);
-    for (const part of indexedParts(view, index, column)) {
-      const head = tabletHead(index.space, slotFirst) + part;
-      into.set(head + row.slice(SPACE_BYTES), placeBytes(head.length));
-    }
+    if (column !== undefined && !view.skipped.has(column.id))
+      addIndexEntries(view, index, column, key, slotFirst, into);
   }
+}
+
+/** As `addEntries`, for one index and its column. */
+export function addIndexEntries(
+  view: RowView,
+  index: Index,
+  column: Column,
+  key: ByteKey | null,
+  slotFirst: number,
+  into: Entries,
+): void {
+  if (!isIndexed(view, column, key === null)) return;
+  const row = key ?? (column.kind === 'static' ? rowKey(view.partition, null) : view.partition + ROW_AREA);
+  for (const part of indexedParts(view, index, column)) {
+    const head = tabletHead(index.space, slotFirst) + part;
+    into.set(head + row.slice(SPACE_BYTES), placeBytes(head.length));
+  }
+}
+
+/** Whether two elements of the collection can have one entry. */
+export function sharesEntries({ kind, folding }: Index, { type }: Column): boolean {
+  const hasKey = type.kind === 'set' || kind === 'keys' || kind === 'entries';
+  return !hasKey || Boolean(folding);
 }
 
 /** The static row has entries for the partition key too: there may be no other row. */

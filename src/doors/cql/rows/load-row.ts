@@ -7,8 +7,8 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import { elementKeys } from './collections.ts';
 import type { ElementPick } from './commands.ts';
 import { ELEMENT, elementPrefix, ROW_END, ROW_VALUE, rowKey } from './layout.ts';
-import type { StoredRow } from './row-value.ts';
-import type { ElementList, RowView } from './row-view.ts';
+import { elementEnd_ms, type StoredRow } from './row-value.ts';
+import { columnOfElement, type ElementList, type RowView } from './row-view.ts';
 
 /** The view is in the row's partition. False when there is no such row in the store. */
 export function loadRow(transaction: Transaction, view: RowView, key: ByteKey): boolean {
@@ -33,14 +33,14 @@ function load(transaction: Transaction, view: RowView, key: ByteKey, row: Stored
     elements.add(at, key.length, bytes);
     return true;
   };
-  if (view.needsAllEnds && !view.isThereWithoutElements(row)) {
-    transaction.scan(key + ELEMENT, key + ROW_END, false, add);
-    return true;
-  }
   for (const id of view.collections) {
     const pick = view.picks.find(({ column }) => column.id === id);
     if (pick === undefined) transaction.scan(key + elementPrefix(id), key + elementPrefix(id + 1), false, add);
     else lookUp(transaction, key, pick, add);
+  }
+  if (view.needsLastEnd && !view.isThereWithoutElements(row)) {
+    loadLastToEnd(transaction, view, key, elements, view.skipped.size === 0);
+    return true;
   }
   if (view.isThereWith(row, elements)) return true;
   transaction.scan(key + ELEMENT, key + ROW_END, false, (at, bytes) => {
@@ -48,6 +48,32 @@ function load(transaction: Transaction, view: RowView, key: ByteKey, row: Stored
     return !view.isLiveElement(elements.columns[elements.count - 1] as number, bytes);
   });
   return true;
+}
+
+/**
+ * Adds the element that ends last, unless its collection is loaded; without views any will do. `withUnknown`: and those of
+ * columns that this node has not heard of, which a view with all columns has.
+ */
+export function loadLastToEnd(
+  transaction: Transaction,
+  view: RowView,
+  key: ByteKey,
+  elements: ElementList,
+  withUnknown: boolean,
+): void {
+  const { byId, views } = view.table;
+  const takesUnknown = withUnknown && views.some((each) => each.view.hasAllColumns);
+  let last: { at: ByteKey; bytes: Buffer; end_ms: number } | undefined;
+  transaction.scan(key + ELEMENT, key + ROW_END, false, (at, bytes) => {
+    const id = columnOfElement(at, key.length);
+    if (takesUnknown && !byId.has(id)) elements.add(at, key.length, bytes);
+    if (!view.isLiveElement(id, bytes)) return true;
+    const end_ms = elementEnd_ms(bytes) || Number.POSITIVE_INFINITY;
+    if (end_ms > (last?.end_ms ?? 0)) last = { at, bytes, end_ms };
+    return takesUnknown || (views.length > 0 && end_ms !== Number.POSITIVE_INFINITY);
+  });
+  if (last !== undefined && !view.collections.includes(columnOfElement(last.at, key.length)))
+    elements.add(last.at, key.length, last.bytes);
 }
 
 function lookUp(

@@ -54,7 +54,7 @@ export class ElementList {
   add(key: ByteKey, at: number, value: Buffer): void {
     const { count } = this;
     this.#gathering?.add(ELEMENT_BYTES + key.length + ELEMENT_COPIES * value.length);
-    this.columns[count] = (key.charCodeAt(at + 1) << 8) | key.charCodeAt(at + 2);
+    this.columns[count] = columnOfElement(key, at);
     this.keys[count] = key.slice(at + 3);
     this.values[count] = value;
     this.count = count + 1;
@@ -77,6 +77,11 @@ export class ElementList {
     for (let i = 0; i < this.count; i += 1) if (this.columns[i] === column) return i;
     return this.count;
   }
+}
+
+/** `at`: where the row's part of the key ends. */
+export function columnOfElement(key: ByteKey, at: number): number {
+  return (key.charCodeAt(at + 1) << 8) | key.charCodeAt(at + 2);
 }
 
 export const NO_COLUMNS: ReadonlySet<number> = new Set();
@@ -109,14 +114,14 @@ export class RowView {
   picks = NO_PICKS;
   /** Ids of collections that are left out of entries for indexes and views. */
   skipped = NO_COLUMNS;
-  /** Of a row that only its elements keep there, all are loaded: it stays in a materialized view until the last one ends. */
-  readonly needsAllEnds: boolean;
+  /** Of a row that only its elements keep there, the one that ends last is loaded: it stays in a materialized view until then. */
+  readonly needsLastEnd: boolean;
 
   /** `limit`: for what a client has asked for, and can be refused. */
-  constructor({ needsAllEnds = false, limit }: { needsAllEnds?: boolean; limit?: GatheringLimit } = {}) {
+  constructor({ needsLastEnd = false, limit }: { needsLastEnd?: boolean; limit?: GatheringLimit } = {}) {
     this.elements = new ElementList(limit);
     this.staticElements = new ElementList(limit);
-    this.needsAllEnds = needsAllEnds;
+    this.needsLastEnd = needsLastEnd;
   }
 
   begin(table: Table, now_ms: number, collections: readonly number[], skipped = NO_COLUMNS): void {

@@ -26,30 +26,40 @@ import { isSeen, type RowView } from './row-view.ts';
 
 const encoder = new RowEncoder();
 
-/** Adds what `row`, with all of its elements, is in the view: first the value, then the elements. */
+/** Adds what `row` is in the view: first the value, then the elements that are not skipped. */
 export function addViewRow(row: RowView, table: View, into: Entries): void {
-  const place =
-    row.exists && table.view.filter.every((restriction) => isMet(row, restriction)) ? placeIn(table, row) : null;
+  const place = row.exists ? placeIn(table, row) : null;
   if (place === null) return;
   const { key, spelling } = place;
-  // With all columns also those that this node has not heard of yet.
-  const isKept = (id: number): boolean =>
-    table.byId.has(id) || (table.view.hasAllColumns && !row.table.byId.has(id) && id !== row.table.spelling?.id);
-  const { row: stored, elements } = row;
+  const { row: stored } = row;
   encoder.begin();
   encoder.marker = encoder.time(0, false, endOf(row, table));
   for (let i = 0; i < stored.cellCount; i += 1) {
-    if (!isKept(stored.columns[i] as number)) continue;
+    if (!isKept(row, table, stored.columns[i] as number)) continue;
     const at = stored.times[i] as number;
     encoder.copy(stored, i, encoder.time(stored.stamps[at] as Stamp, false, stored.ends_ms[at] as number));
   }
   if (spelling !== undefined) encoder.cell((table.spelling as Column).id, encoder.time(0, false, 0), spelling);
   into.set(key + ROW_VALUE, encoder.finish(stored.mayHaveElements, 0));
+  addElements(row, key, (id) => isKept(row, table, id) && !row.skipped.has(id), into);
+}
+
+/** Adds only the elements that `row` has loaded of these collections. */
+export function addViewElements(row: RowView, table: View, collections: ReadonlySet<number>, into: Entries): void {
+  const place = placeIn(table, row);
+  if (place !== null) addElements(row, place.key, (id) => collections.has(id) && isKept(row, table, id), into);
+}
+
+function addElements({ elements }: RowView, key: ByteKey, isAdded: (id: number) => boolean, into: Entries): void {
   for (let i = 0; i < elements.count; i += 1) {
     const id = elements.columns[i] as number;
-    if (isKept(id) && !row.skipped.has(id))
-      into.set(key + elementPrefix(id) + elements.keys[i], elements.values[i] as Buffer);
+    if (isAdded(id)) into.set(key + elementPrefix(id) + elements.keys[i], elements.values[i] as Buffer);
   }
+}
+
+/** A view with all columns also has those that this node has not heard of yet. */
+function isKept({ table: base }: RowView, table: View, id: number): boolean {
+  return table.byId.has(id) || (table.view.hasAllColumns && !base.byId.has(id) && id !== base.spelling?.id);
 }
 
 /** Refuses a value that would make the key of a view too long. */
@@ -66,8 +76,9 @@ export function addedToKey(base: Table, view: View): Column | undefined {
   return base.regulars.find(({ name }) => view.byName.get(name)?.id === -1);
 }
 
-/** Null when a part of it is null, or when it is too long, which only values from before the view can be. */
+/** Null when the view's filter leaves the row out, when a part of the key is null, or when it is too long, which only values from before the view can be. */
 function placeIn(view: View, row: RowView): { key: ByteKey; spelling: Buffer | undefined } | null {
+  if (!view.view.filter.every((restriction) => isMet(row, restriction))) return null;
   const values = [...view.partitionKey, ...view.clustering].map(({ name }) => row.value(columnOf(row.table, name)));
   if (!values.every((value) => value !== null)) return null;
   if (values.some(({ length }) => length > CLUSTERING_BYTES_MAX)) return null;

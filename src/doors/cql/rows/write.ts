@@ -20,7 +20,7 @@ import { unmetConditions } from './conditions.ts';
 import { DeferredDeletions } from './deferred-deletions.ts';
 import { completeRow, deleteRows } from './delete.ts';
 import { FutureStamps } from './future-stamps.ts';
-import { hasEntries, IndexKeeper, unchangedCollections } from './index-keeper.ts';
+import { hasEntries, IndexKeeper } from './index-keeper.ts';
 import { CLUSTERING_BYTES_MAX, keyTooLong, rowKey } from './layout.ts';
 import { leaderStamp } from './leader-stamp.ts';
 import { hasListEdits, listEditsFirst } from './list-edits.ts';
@@ -217,8 +217,5 @@ function change(
     upsertRow(transaction, place, each, places);
     return;
   }
-  const skipped = unchangedCollections(transaction, place, each);
-  const before = keeper.entriesOf(transaction, place, partition, skipped);
-  upsertRow(transaction, place, each, places);
-  keeper.replace(transaction, place, partition, before, skipped);
+  keeper.upsert(transaction, place, partition, each, places);
 }
