@@ -58,6 +58,10 @@ const PORTIONS = {
   /** The prepared SQL statements of all sessions, and of one. */
   sqlStatements: { part: 1 / 8, of: 'clients' },
   sessionStatements: { part: 1 / 32, of: 'clients' },
+  /** The settings of one SQL session, its channels, or the prefixes that one Redis client tracks. */
+  sessionState: { part: 1 / 32, of: 'clients' },
+  /** The names that clients of all nodes subscribe to, of which each node has a copy. */
+  subscriptions: { part: 1 / 8, of: 'clients' },
   /** One argument of a Redis command. */
   argument: { part: 1 / 16, of: 'clients' },
   /** The unfinished writes to one tablet. */

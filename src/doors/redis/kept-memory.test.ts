@@ -14,10 +14,12 @@ import {
 import { AclLog } from './acl/acl-log.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
 import { ScanBookmarks } from './keys/scan-bookmarks.ts';
+import { prefixLimit } from './notifications/prefixes.ts';
 import type { RedirectServices } from './notifications/sibling-redirect.ts';
 import { type TrackedClient, Tracking } from './notifications/tracking.ts';
 import { QuietScripts } from './order/quiet-scripts.ts';
 import { Request } from './protocol/request.ts';
+import { Neighbours } from './pubsub/neighbours.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import { encode, type RawClient } from './raw-client.test-support.ts';
 import { ScriptEngine } from './scripting/engine.ts';
@@ -63,7 +65,7 @@ describe('caches', () => {
     const tracking = new Tracking(pubsub, new Map(), { trackedKeys_max: 1_000_000 }, services);
     let told = 0;
     const reader: TrackedClient = {
-      options: { mode: 'default', prefixes: [], redirect: 0, noLoop: false },
+      options: { mode: 'default', prefixes: [], prefixBytes: 0, redirect: 0, noLoop: false },
       isException: false,
       keys: new Set(),
       connection: { resp3: true, created_ms: 0, isListening: false, push: () => told++ },
@@ -172,6 +174,34 @@ describe('what connections keep', () => {
     };
     await send('SUBSCRIBE');
     await expectCounted(buffered, () => send('UNSUBSCRIBE'));
+  });
+
+  test("the copies of other nodes' subscriptions", async () => {
+    const neighbours = new Neighbours(() => true);
+    neighbours.begin(2, 'life');
+    for (const name of names(20_000, 'channel')) neighbours.set(2, 'channel', Buffer.from(name).latin1Slice(), 1);
+    await expectCounted(
+      () => neighbours.liveBytes,
+      () => neighbours.begin(2, 'life'),
+    );
+  });
+
+  const track = (prefixes: readonly string[]): Promise<string> =>
+    client.raw('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes.flatMap((prefix) => ['PREFIX', `${prefix}:`]));
+
+  test('prefixes of BCAST', async () => {
+    await spreadOut(20, (index) => track(names(2_000, `prefix${index}`)));
+    await client.call('PING');
+    await expectCounted(buffered, () => client.call('CLIENT', 'TRACKING', 'OFF'));
+  });
+
+  test('prefixes past the limit are refused, and the earlier ones stay', async () => {
+    const before = { ...prefixLimit };
+    onTestFinished(() => void Object.assign(prefixLimit, before));
+    prefixLimit.bytes_max = 1_000;
+    expect(await track(['a'.repeat(600)])).toBe('+OK\r\n');
+    expect(await track(['b'.repeat(600)])).toMatch(/^-ERR the prefixes of this client .* CLIENT TRACKING OFF/);
+    expect(await client.call('CLIENT', 'TRACKINGINFO')).toContainEqual([`${'a'.repeat(600)}:`]);
   });
 
   test('queued commands', async () => {

@@ -1,6 +1,6 @@
 /** CLIENT TRACKING, CACHING and TRACKINGINFO. The table of keys is in notifications/tracking.ts. */
 
-import { refuseOverlaps } from '../notifications/prefixes.ts';
+import { admitPrefixes, refuseOverlaps } from '../notifications/prefixes.ts';
 import type { SiblingRedirect } from '../notifications/sibling-redirect.ts';
 import type { TrackingOptions } from '../notifications/tracking.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -47,9 +47,10 @@ function parseOptions(connection: ClientConnection, request: Request): TrackingO
   }
   const mode = modeOf(words, connection.tracked?.options);
   if (mode === 'bcast' && !words.has('prefix')) prefixes.add('');
+  const prefixBytes = admitPrefixes(prefixes);
   const sorted = [...prefixes].sort();
   if (words.has('prefix')) refuseOverlaps(sorted);
-  return { mode, prefixes: sorted, redirect, noLoop: words.has('noloop') };
+  return { mode, prefixes: sorted, prefixBytes, redirect, noLoop: words.has('noloop') };
 }
 
 function modeOf(words: ReadonlySet<string>, before: TrackingOptions | undefined): TrackingOptions['mode'] {

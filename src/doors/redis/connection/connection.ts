@@ -246,7 +246,8 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
 
   /** What earlier commands have left. */
   #keptBytes(): number {
-    const texts = this.name.length + this.libraryName.length + this.libraryVersion.length;
+    const prefixBytes = this.tracked?.options.prefixBytes ?? 0;
+    const texts = this.name.length + this.libraryName.length + this.libraryVersion.length + prefixBytes;
     return (
       texts + this.#transaction.watchedBytes + (this.blocked?.keptBytes ?? 0) + (this.#subscriptions?.keptBytes ?? 0)
     );

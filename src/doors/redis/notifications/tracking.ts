@@ -17,6 +17,8 @@ export interface TrackingOptions {
   readonly mode: 'default' | 'bcast' | 'optin' | 'optout';
   /** Sorted. */
   readonly prefixes: readonly string[];
+  /** What they keep in memory. */
+  readonly prefixBytes: number;
   /** The id of the connection that gets the messages; 0 for this one. */
   readonly redirect: number;
   readonly noLoop: boolean;

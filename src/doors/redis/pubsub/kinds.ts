@@ -31,6 +31,14 @@ export interface Message {
   readonly bytes: Buffer;
 }
 
+/** The head of a name, and its place in a map. */
+const COPY_BYTES = 70;
+
+/** What a name that is listened to takes on each of the other nodes. */
+export function copyBytesOf(name: string): number {
+  return COPY_BYTES + name.length;
+}
+
 const MESSAGE_OVERHEAD_BYTES = 128;
 
 /** What a message takes in memory. */

@@ -4,7 +4,7 @@ import { globMatches } from '../keys/glob.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { hearsCommandEvents } from './event-names.ts';
 import { MessageFrames } from './frames.ts';
-import type { Kind } from './kinds.ts';
+import { copyBytesOf, type Kind } from './kinds.ts';
 
 /** When a listener last got a message, and from which node. */
 export class Heard {
@@ -56,6 +56,8 @@ const KEY_EVENT = /^__key(space|event)@/;
 export class Listeners {
   /** How many of the names hear the keyspace events of commands. */
   eventNames = 0;
+  /** What the names take on each of the other nodes. */
+  copyBytes = 0;
   readonly #byKind: Readonly<Record<Kind, Map<string, Set<Listener>>>> = {
     channel: new Map(),
     pattern: new Map(),
@@ -66,6 +68,7 @@ export class Listeners {
     const names = this.#byKind[kind];
     const listeners = names.get(name);
     if (listeners === undefined && hearsCommandEvents(kind, name)) this.eventNames += 1;
+    if (listeners === undefined) this.copyBytes += copyBytesOf(name);
     if (listeners === undefined) names.set(name, new Set([listener]));
     else listeners.add(listener);
   }
@@ -76,6 +79,7 @@ export class Listeners {
     listeners?.delete(listener);
     if (listeners?.size !== 0) return;
     names.delete(name);
+    this.copyBytes -= copyBytesOf(name);
     if (hearsCommandEvents(kind, name)) this.eventNames -= 1;
   }
 

@@ -6,7 +6,7 @@
 import type { NodeId } from '../../../cluster/view.ts';
 import { globMatches } from '../keys/glob.ts';
 import { hearsCommandEvents } from './event-names.ts';
-import type { Kind, MessageKind } from './kinds.ts';
+import { copyBytesOf, type Kind, type MessageKind } from './kinds.ts';
 
 /** How many listen, by name. */
 type Counts = Readonly<Record<Kind, Map<string, number>>>;
@@ -17,6 +17,8 @@ export interface Neighbour {
   readonly counts: Counts;
   /** How many of the names hear the keyspace events of commands. */
   eventNames: number;
+  /** What `counts` keep in memory. */
+  bytes: number;
 }
 
 export class Neighbours {
@@ -37,6 +39,7 @@ export class Neighbours {
     this.#known.set(node, {
       life,
       eventNames: 0,
+      bytes: 0,
       counts: { channel: new Map(), pattern: new Map(), shard: new Map() },
     });
   }
@@ -52,7 +55,13 @@ export class Neighbours {
     const before = names.size;
     if (count === 0) names.delete(name);
     else names.set(name, count);
+    neighbour.bytes += (names.size - before) * copyBytesOf(name);
     if (hearsCommandEvents(kind, name)) neighbour.eventNames += names.size - before;
+  }
+
+  /** Without the dead, whose clients subscribe again elsewhere. */
+  get liveBytes(): number {
+    return this.#live().reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   get hearCommandEvents(): boolean {

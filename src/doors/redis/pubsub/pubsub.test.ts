@@ -1,7 +1,8 @@
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { hasRedis, startRedis } from '../differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
+import { subscriptionLimit } from './pubsub.ts';
 
 const next = async (client: RawClient): Promise<unknown> => decode(await client.next());
 
@@ -46,6 +47,22 @@ test.skipIf(!hasRedis()).each(['2', '3'])('answers in RESP%s are those of redis-
 describe('pub/sub', () => {
   let doors: TestDoors;
   afterEach(() => doors.stop());
+
+  test('refuses a new name when the names of all nodes take too much memory', async () => {
+    const before = { ...subscriptionLimit };
+    onTestFinished(() => void Object.assign(subscriptionLimit, before));
+    subscriptionLimit.bytes_max = 1_000;
+    doors = await startDoors(3);
+    const [first, second, third] = [await doors.single(1), await doors.single(2), await doors.single(1)];
+    const [taken, refused] = ['a'.repeat(600), 'b'.repeat(600)];
+    await first.call('SUBSCRIBE', taken);
+    expect(await second.raw('PSUBSCRIBE', 'short', refused)).toMatch(/^-ERR the subscriptions of the cluster/);
+    expect(await second.call('PUBSUB', 'NUMPAT')).toBe(0);
+    expect(await third.call('SUBSCRIBE', taken)).toEqual(['subscribe', taken, 1]);
+    for (const each of [first, third]) await each.call('UNSUBSCRIBE');
+    await vi.waitUntil(async () => (await second.call('PUBLISH', taken, '')) === 0);
+    expect(await second.call('SUBSCRIBE', refused)).toEqual(['subscribe', refused, 1]);
+  });
 
   test('reaches listeners on every node, through both ports, as soon as they are confirmed', async () => {
     doors = await startDoors(3);

@@ -4,15 +4,18 @@
  */
 
 import type { Clock } from '../../../base/clock.ts';
+import { bytesText } from '../../../base/count.ts';
+import { share_bytes } from '../../../base/memory-shares.ts';
 import { Repeater } from '../../../base/repeater.ts';
 import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
 import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
 import { globMatches } from '../keys/glob.ts';
+import { replyError } from '../protocol/errors.ts';
 import { Request } from '../protocol/request.ts';
 import { Debts, SETTLED, Witness } from './debts.ts';
 import { ANYTHING, encodeKeepers, encodeKept, GapGuard, type HasGap } from './gap-guard.ts';
 import { Inbox } from './inbox.ts';
-import type { Channel, Kind, Message, MessageKind } from './kinds.ts';
+import { type Channel, copyBytesOf, type Kind, type Message, type MessageKind } from './kinds.ts';
 import { Listeners } from './listeners.ts';
 import { Neighbours } from './neighbours.ts';
 import { News, readNews, TELL_ALL, Word } from './news.ts';
@@ -28,6 +31,9 @@ const TELL_RETRY_MS = 200;
 const DONE = Buffer.from('ok');
 /** After an abort: what is prepared in vain makes a slow link slower. */
 const PREPARE_BACKOFF_MS = 5_000;
+
+/** For the names that clients of all nodes listen to. Tests lower it. */
+export const subscriptionLimit = { bytes_max: share_bytes('subscriptions') };
 
 export class PubSub {
   readonly listeners = new Listeners();
@@ -441,6 +447,20 @@ export class PubSub {
     const patterns =
       kind === 'shard' ? [] : [...this.names('pattern', true)].filter((each) => globMatches(each, channel));
     return patterns.reduce((sum, each) => sum + this.count('pattern', each, true), this.count(kind, channel, true));
+  }
+
+  /**
+   * Throws if the other nodes have no room for a copy of these names. They can neither drop a copy nor close its client, so the
+   * node of the client refuses, by what all nodes have told it.
+   */
+  admit(kind: Kind, names: ReadonlySet<string>): void {
+    const added = names.values().filter((name) => this.listeners.count(kind, name) === 0);
+    const bytes = added.reduce((sum, name) => sum + copyBytesOf(name), 0);
+    const { bytes_max } = subscriptionLimit;
+    if (bytes === 0 || bytes + this.listeners.copyBytes + this.#neighbours.liveBytes <= bytes_max) return;
+    throw replyError(
+      `ERR the subscriptions of the cluster would take more than ${bytesText(bytes_max)} of each node's memory; nothing was subscribed. Unsubscribe, use a pattern for many channels, or give the nodes more memory`,
+    );
   }
 
   /** Listeners of these names have come or gone. `done` is called when all nodes that live know. */

@@ -49,8 +49,9 @@ export class Subscriptions {
   /** The subscription holds on this node at once. `pending` is finished when every node sends messages for these names here. */
   join(kind: Kind, names: readonly string[], pending: PendingReply): void {
     const { join } = KIND_WORDS[kind];
+    const fresh = new Set(names.filter((name) => !this.#names[kind].has(name)));
+    this.#pubsub.admit(kind, fresh);
     this.#listener.pushBehind(pending);
-    const fresh = names.filter((name) => !this.#names[kind].has(name));
     const confirmations: Buffer[] = [];
     const before = this.keptBytes;
     for (const name of names) {
@@ -62,8 +63,8 @@ export class Subscriptions {
     // Other nodes are told of counts: they have to be true when the news leaves.
     for (const name of fresh) this.#pubsub.listeners.add(kind, name, this.#listener);
     const finish = (): void => pending.finishWith(Buffer.concat(confirmations));
-    if (fresh.length === 0) finish();
-    else this.#pubsub.changed(kind, new Set(fresh), finish);
+    if (fresh.size === 0) finish();
+    else this.#pubsub.changed(kind, fresh, finish);
   }
 
   /** Without names: from all of that kind. Returns the answer. */
