@@ -518,6 +518,69 @@ describe.skipIf(!hasPostgres)(`the limits of a gateway${needsPostgres}`, () => {
     },
   );
 
+  describe('for what a session keeps', () => {
+    async function openTwo(): Promise<[RawClient, RawClient]> {
+      const limits = { sessionStateBytes_max: 9_000 };
+      const small = await startGateway(servers, { authentication: false, limits });
+      const clients: [RawClient, RawClient] = [await RawClient.open(small.port), await RawClient.open(small.port)];
+      onTestFinished(() => {
+        for (const client of clients) client.close();
+        return small.stop();
+      });
+      return clients;
+    }
+
+    const run = (client: RawClient, sql: string): Promise<string> =>
+      client.ask(parse('', sql), bind(''), execute, sync);
+    const DONE = '12CZ';
+    const REFUSED = '12E53200 Z';
+    const hasLength = (name: string, length: number): string =>
+      `SELECT WHERE length(current_setting('${name}', true)) = ${length}`;
+
+    test('refuse further settings, and keep the others', async () => {
+      const [client, other] = await openTwo();
+      expect(await run(client, `SET app.long = '${'x'.repeat(4_000)}'`)).toBe(DONE);
+      expect(await client.ask(parse('more', 'SET app.more = 1'), bind('more'), execute, sync)).toBe(REFUSED);
+      expect(await client.ask(ask('SET app.more = 1'))).toBe('E53200 Z');
+      expect(await run(other, 'SET app.more = 1')).toBe(DONE);
+      expect(await run(client, hasLength('app.long', 4_000))).toBe('12DCZ');
+      expect(await run(client, 'RESET app.long')).toBe(DONE);
+      expect(await client.ask(bind('more'), execute, sync)).toBe('2CZ');
+    });
+
+    test.each(['app.huge', 'search_path'])('leave a value of %s that is far too long in its backend', async (name) => {
+      const [client, other] = await openTwo();
+      expect(await run(client, `SELECT set_config('${name}', repeat('x', 100000), false)`)).toBe('12DCZ');
+      expect(await run(client, 'SET app.more = 1')).toBe(REFUSED);
+      expect(await run(other, hasLength(name, 100_000))).toBe(DONE);
+      expect(await run(client, hasLength(name, 100_000))).toBe('12DCZ');
+      expect(await client.ask(ask('DISCARD ALL'))).toBe('CZ');
+      expect(await run(client, 'SET app.more = 1')).toBe(DONE);
+    });
+
+    const listenTo = (count: number): Buffer =>
+      ask(Array.from({ length: count }, (_, at) => `LISTEN c${at}`).join(';'));
+
+    test('refuse further channels, and keep the others', async () => {
+      const [client, other] = await openTwo();
+      await client.ask(listenTo(30));
+      expect(await run(client, 'LISTEN more')).toBe(REFUSED);
+      expect(await run(client, 'LISTEN c1')).toBe(DONE);
+      await run(other, 'NOTIFY c29');
+      expect(await client.until('A')).toHaveLength(1);
+      expect(await run(client, 'UNLISTEN c0')).toBe(DONE);
+      expect(await run(client, 'LISTEN more')).toBe(DONE);
+    });
+
+    test('leave far too many channels of one transaction in their backend', async () => {
+      const [client, other] = await openTwo();
+      await client.ask(listenTo(100));
+      expect(await run(client, 'SELECT FROM pg_listening_channels() HAVING count(*) = 100')).toBe('12DCZ');
+      await run(other, 'NOTIFY c99');
+      expect(await client.until('A')).toHaveLength(1);
+    });
+  });
+
   test('a newer minor version is negotiated down, and keys are longer from 3.2 on', async () => {
     const client = await RawClient.openVersion(door.port, 9, { '_pq_.unheard': 'of' });
     const said = client.greeting.find(({ type }) => type === 'v');

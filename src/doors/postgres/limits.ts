@@ -15,6 +15,8 @@ export interface GatewayLimits {
   /** From so much memory on, a session prepares no more named statements; and no session of the node does. */
   readonly sessionStatementBytes_max: number;
   readonly statementBytes_max: number;
+  /** From so much memory on, a session gets no more custom settings; and no more channels. */
+  readonly sessionStateBytes_max: number;
   /** How long a read waits for a standby that has not yet replayed what it must see, before it goes to the primary. */
   readonly replay_ms: number;
 }
@@ -27,5 +29,6 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   statements_max: 5_000,
   sessionStatementBytes_max: share_bytes('sessionStatements'),
   statementBytes_max: share_bytes('sqlStatements'),
+  sessionStateBytes_max: share_bytes('sessionState'),
   replay_ms: 100,
 };

@@ -105,7 +105,7 @@ export class BackendClaim implements Claim {
     this.#reader.read(connection, Leaves.settings, (isRead) => {
       if (!isRead) return connection.destroy();
       connection.marks &= ~Mark.unreadSettings;
-      this.#answered(connection, null);
+      this.#answered(connection, this.#reader.hasUnkept ? 'setting' : null);
     });
   }
 

@@ -125,7 +125,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     this.output.reported = start.reported;
     this.notices = new Notices(host, this.output, pool, () => this.endOfBurst());
     this.listening = new SessionChannels(this, host, this.output);
-    this.reader = new SettingsReader(start.settings, pool);
+    this.reader = new SettingsReader(start.settings, pool, host.limits.sessionStateBytes_max);
     this.#wait = new ConnectionWait(this, host, start.causalReads);
     this.#answers = new ServerAnswers(this, host);
     this.#settling = new Settling(this, host);
@@ -173,7 +173,8 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   }
 
   get bufferedBytes(): number {
-    return this.input.bufferedBytes + this.statements.keptBytes + this.#socket.writableLength;
+    const keptBytes = this.statements.keptBytes + this.reader.keptBytes + this.listening.keptBytes;
+    return this.input.bufferedBytes + keptBytes + this.#socket.writableLength;
   }
 
   /** From now on what the client sends is the session's. `first`: what has come already. `connection`: that of its log-in. */

@@ -203,7 +203,7 @@ export class ConnectionWait implements Waiter {
 
   /** What a log-in trigger has set wins over the client's start-up parameters. */
   #prepareAfterTrigger(connection: ServerConnection): void {
-    const reader = new SettingsReader(this.settings, this.#session.pool);
+    const reader = new SettingsReader(this.settings, this.#session.pool, this.#host.limits.sessionStateBytes_max);
     const prepare = (): void => this.#prepare(connection, true, reader.settings);
     reader.read(connection, Leaves.settings, this.#then(connection, prepare));
   }

@@ -1,9 +1,12 @@
 /** What clients can make the gateway keep is counted at about its real size. */
 import { expect, test } from 'vitest';
 import { expectCached, expectCounted, retained_bytes, spreadOut } from '../../common/retained.test-support.ts';
+import type { Pool } from '../pool/pool.ts';
 import { effectsOf } from '../sql/effects.ts';
+import type { Effects } from '../sql/statement-effects.ts';
 import { learn, type Prepared, PreparedStatements } from './prepared-statements.ts';
 import { SessionSettings } from './settings.ts';
+import { SettingsReader } from './settings-reader.ts';
 import { StatementNames } from './statement-names.ts';
 
 const NO_TYPES = '\0\0';
@@ -46,6 +49,33 @@ test('analyses of statements', async () => {
       const text = Buffer.from(`SET application.tenant_${index} = 'a value'`);
       effectsOf(text, 0, text.length);
     }),
+  );
+});
+
+test('names of custom settings, without the statements that they come from', async () => {
+  const reader = new SettingsReader(SessionSettings.none, {} as Pool, Number.POSITIVE_INFINITY);
+  await spreadOut(5_000, (index) => {
+    const text = Buffer.from(`SET "application.tenant_${index}" = '${'x'.repeat(1_000)}'`);
+    reader.note(effectsOf(text, 0, text.length) as Effects);
+  });
+  await expectCounted(
+    () => reader.keptBytes,
+    () => reader.discard(),
+  );
+});
+
+test.each([10, 1_000])('settings with values of %i bytes', async (length) => {
+  const reader = new SettingsReader(SessionSettings.none, {} as Pool, Number.POSITIVE_INFINITY);
+  const own = (text: string): string => Buffer.from(text).toString();
+  const fill = (): void => {
+    reader.settings = SessionSettings.of(
+      Array.from({ length: 5_000 }, (_, at) => [own(`app.name_${at}`), own(`${at}`.padEnd(length))] as const),
+    );
+  };
+  fill();
+  await expectCounted(
+    () => reader.keptBytes,
+    () => reader.discard(),
   );
 });
 

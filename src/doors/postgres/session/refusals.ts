@@ -83,6 +83,16 @@ export function nameNotReserved(): string {
   return raise('57P03', 'the name of the database could not be reserved', 'See folkmoot status, and try again.');
 }
 
+export function settingsTooLarge(limit_bytes: number): string {
+  const message = `the settings of this session take more than ${limit_bytes} bytes of memory`;
+  return raise('53200', message, 'RESET long settings, or run DISCARD ALL. Keep large values in a table.');
+}
+
+export function channelsTooLarge(limit_bytes: number): string {
+  const message = `the channels of this session take more than ${limit_bytes} bytes of memory`;
+  return raise('53200', message, 'UNLISTEN channels, or use fewer and tell their events apart by the payload.');
+}
+
 /** The texts have no quotes in them. */
 function raise(code: string, message: string, hint: string): string {
   return `DO $folkmoot$BEGIN RAISE EXCEPTION USING ERRCODE = '${code}', MESSAGE = '${message}', HINT = '${hint}'; END$folkmoot$`;

@@ -1,4 +1,5 @@
 /** The channels of one session: how LISTEN and UNLISTEN get from its backend to the shared listener (listeners.ts). */
+import { keptText } from '../../../base/kept-text.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { Status } from '../protocol/codes.ts';
 import { ALL, type Command } from '../sql/commands.ts';
@@ -7,6 +8,9 @@ import type { ClientOutput } from './client-output.ts';
 import type { ListeningSession } from './listeners.ts';
 import type { SessionContext } from './session-context.ts';
 import { readCommitted } from './settings.ts';
+
+/** A name of at most 63 bytes, with its entries here and in the shared listener. */
+export const CHANNEL_BYTES = 300;
 
 export class SessionChannels {
   /** Null but while both connections listen. */
@@ -31,6 +35,22 @@ export class SessionChannels {
     return this.#session.channels.size > 0;
   }
 
+  get keptBytes(): number {
+    return (this.#session.channels.size + this.#uncommitted.length) * CHANNEL_BYTES;
+  }
+
+  get #channels_max(): number {
+    return Math.floor(this.#host.limits.sessionStateBytes_max / CHANNEL_BYTES);
+  }
+
+  /** Channels that a session has stay, so a new one is refused. */
+  hasRoomFor(commands: readonly Command[]): boolean {
+    const { channels } = this.#session;
+    return (
+      channels.size < this.#channels_max || commands.every(({ kind, name }) => kind !== 'listen' || channels.has(name))
+    );
+  }
+
   /** `noteTag` is to be called. */
   get awaitsCommit(): boolean {
     return this.#uncommitted.length > 0;
@@ -52,7 +72,8 @@ export class SessionChannels {
       const at = uncommitted.findLastIndex((each) => each.kind === 'savepoint' && each.name === name);
       const later = uncommitted.splice(kind === 'rollback' ? at + 1 : Math.max(at, 0));
       if (kind === 'release') for (const each of later) if (each.kind !== 'savepoint') uncommitted.push(each);
-    } else if (kind === 'unlisten' ? this.isShared : this.awaitsCommit) uncommitted.push(command);
+    } else if (kind === 'unlisten' ? this.isShared : this.awaitsCommit)
+      uncommitted.push({ ...command, name: keptText(name) });
   }
 
   /** Of a CommandComplete that is no command's. The COMMIT of a failed transaction has the tag ROLLBACK. */
@@ -94,18 +115,27 @@ export class SessionChannels {
     this.#output.dropNotifications(channels);
   }
 
-  /** What the backend listens to is heard for the session when `done` gets true, and the backend listens to nothing. */
-  moveFrom(connection: ServerConnection, done: (isMoved: boolean) => void): void {
+  /**
+   * What the backend listens to is heard for the session when `done` gets true, and the backend listens to nothing. A transaction
+   * that has committed cannot be refused: where it has gone far past the limit, `stay` is called instead, and nothing has moved.
+   */
+  moveFrom(connection: ServerConnection, done: (isMoved: boolean) => void, stay: () => void): void {
     const session = this.#session;
-    connection.work(readCommitted('SELECT pg_catalog.pg_listening_channels()'), (error, rows) => {
-      if (error !== null) return done(false);
-      const channels = rows.map(([channel]) => channel ?? '');
-      const added = channels.filter((channel) => !session.channels.has(channel));
-      if (channels.length === 0) return done(true);
-      if (added.length === 0) return this.#stopListeningOn(connection, done);
-      this.handover = new ChannelHandover(added);
-      this.#host.listeners.listen(session, added, () => this.#stopListeningOn(connection, done));
-    });
+    const moved_max = 2 * this.#channels_max;
+    connection.work(
+      readCommitted(`SELECT pg_catalog.pg_listening_channels() LIMIT ${moved_max + 1}`),
+      (error, rows) => {
+        if (error !== null) return done(false);
+        const channels = rows.map(([channel]) => channel ?? '');
+        const added = channels.filter((channel) => !session.channels.has(channel));
+        if (channels.length === 0) return done(true);
+        if (session.channels.size + added.length > moved_max) return stay();
+        if (added.length === 0) return this.#stopListeningOn(connection, done);
+        this.#host.memory.noteTraffic(added.length * CHANNEL_BYTES);
+        this.handover = new ChannelHandover(added);
+        this.#host.listeners.listen(session, added, () => this.#stopListeningOn(connection, done));
+      },
+    );
   }
 
   #stopListeningOn(connection: ServerConnection, done: (isMoved: boolean) => void): void {

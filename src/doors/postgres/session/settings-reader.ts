@@ -3,6 +3,7 @@
  * functions right by themselves. PostgreSQL builds a row for each of its settings to answer that, so where all changes have
  * names (named-changes.ts), only those are read, and none that PostgreSQL reports by itself or that a SET has plainly stated.
  */
+import { keptText } from '../../../base/kept-text.ts';
 import { Mark } from '../pool/backend-marks.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { Rows, ServerConnection } from '../pool/server-connection.ts';
@@ -33,6 +34,9 @@ const SPELLINGS = new Map(['DateStyle', 'IntervalStyle', 'TimeZone'].map((name) 
 /** Only PostgreSQL's spelling of these will do: it quotes names and resolves them, and the gateway knows only some words for a level. */
 const NOT_AS_STATED = new Set([...LISTS_OF_NAMES, 'default_text_search_config', SYNCHRONOUS_COMMIT]);
 
+/** A name's head and its place in the set. */
+const NAME_BYTES = 60;
+
 type Done = (isRead: boolean) => void;
 
 export class SettingsReader {
@@ -44,10 +48,15 @@ export class SettingsReader {
   readonly #pool: Pool;
   /** Names with a dot that the session may have set. */
   #custom: Set<string>;
+  #customBytes = 0;
+  /** There was no room for the name of a setting. */
+  #hasUnkeptNames = false;
+  readonly #bytes_max: number;
   #mayHaveLostStart = false;
   #hasNamedRole = false;
 
-  constructor(atStart: SessionSettings, pool: Pool) {
+  constructor(atStart: SessionSettings, pool: Pool, bytes_max: number) {
+    this.#bytes_max = bytes_max;
     this.settings = atStart;
     this.atStart = atStart;
     this.#pool = pool;
@@ -59,9 +68,36 @@ export class SettingsReader {
     return this.#hasNamedRole || this.settings.get(ROLE) !== undefined;
   }
 
+  get keptBytes(): number {
+    return this.settings.bytes + this.#customBytes;
+  }
+
+  /** Only the backend knows all of the settings, so the session has to stay there. */
+  get hasUnkept(): boolean {
+    return this.#hasUnkeptNames || this.settings.hasUnkept;
+  }
+
+  /** Settings that a session has stay, so at the limit it may only reset them. */
+  hasRoomFor({ custom, commands }: Effects): boolean {
+    if (this.keptBytes < this.#bytes_max && !this.hasUnkept) return true;
+    const reset = new Set(commands.filter(({ kind }) => kind === 'reset').map(({ name }) => name));
+    const setsNone = commands.every(({ kind, name }) => kind !== 'set' || !reset.has(name));
+    return custom.every((name) => setsNone && reset.has(name) && this.#custom.has(name));
+  }
+
+  #keepName(name: string): void {
+    if (this.#custom.has(name)) return;
+    // The name may be a slice of its statement.
+    this.#custom.add(Buffer.from(name).toString());
+    this.#customBytes += NAME_BYTES + name.length;
+  }
+
   note(effects: Effects): void {
     this.#hasNamedRole ||= effects.switchesRole;
-    for (const name of effects.custom) this.#custom.add(name);
+    for (const name of effects.custom) {
+      if (this.#customBytes < this.#bytes_max) this.#keepName(name);
+      else this.#hasUnkeptNames ||= !this.#custom.has(name);
+    }
     this.changes.note(effects);
   }
 
@@ -75,6 +111,8 @@ export class SettingsReader {
     this.changes.take();
     this.settings = this.atStart;
     this.#custom = new Set(this.atStart.customNames);
+    this.#customBytes = 0;
+    this.#hasUnkeptNames = false;
   }
 
   /** `leaves`: bits of `Leaves`, for the settings that may have changed. */
@@ -125,7 +163,7 @@ export class SettingsReader {
       const isChanged = (name: string): boolean => set.includes(name) || reset.includes(name);
       const values = new Map([...connection.settings.values].filter(([name]) => !isChanged(name.toLowerCase())));
       for (const [name, value] of known)
-        values.set(SPELLINGS.get(name) ?? name, value ?? shownRows[unknown.indexOf(name)]?.[0] ?? '');
+        values.set(SPELLINGS.get(name) ?? keptText(name), value ?? shownRows[unknown.indexOf(name)]?.[0] ?? '');
       this.#adopt(connection, values, customRows, null);
       done(true);
     };
@@ -133,17 +171,22 @@ export class SettingsReader {
     else connection.work(sql, answered);
   }
 
+  /** Of values, which take three times their size once they are kept. So settings that grow bit by bit are refused before that. */
+  get #readBytes_max(): number {
+    return Math.floor(this.#bytes_max / 2);
+  }
+
   #customQuery(connection: ServerConnection): string {
     const { customSettings, mentionedSettings } = this.#pool.functions;
     const mentioned = connection.has(Mark.unreadSettings) ? mentionedSettings : [];
     const names = [...new Set([...this.#custom, ...customSettings, ...mentioned])];
-    return names.length === 0 ? '' : customSettingsQuery(names);
+    return names.length === 0 ? '' : customSettingsQuery(names, this.#readBytes_max);
   }
 
   /** `timeout`: the session's statement_timeout, where it had to be taken away for this to end. */
   #read(connection: ServerConnection, withListed: boolean, timeout: string | null, done: Done): void {
     const custom = this.#customQuery(connection);
-    const sql = withListed ? `${settingsQuery(connection.roleOid)}; ${custom}` : custom;
+    const sql = withListed ? `${settingsQuery(connection.roleOid, this.#readBytes_max)}; ${custom}` : custom;
     connection.work(readCommitted(sql), (error, rows) => {
       if (error === null) this.#adopt(connection, new Map(withListed ? [] : connection.settings.values), rows, timeout);
       if (isCancelled(error, connection) && timeout === null) this.#liftTimeout(connection, TRIES, done);
@@ -156,7 +199,7 @@ export class SettingsReader {
       // A name that another client has had here is blank.
       if (value === BLANK && !this.#custom.has(name)) continue;
       values.set(name, value);
-      if (name.includes('.')) this.#custom.add(name);
+      if (name.includes('.')) this.#keepName(name);
     }
     connection.settings = connection.settings.changedTo(values);
     // Lowered where the gateway could not see it: that is not to be carried on.
@@ -189,7 +232,8 @@ function knownValueOf(
 ): string | undefined {
   const reported = reportedValues.get(SPELLINGS.get(name) ?? name);
   if (reported !== undefined) return Buffer.from(reported, 'latin1').toString();
-  return NOT_AS_STATED.has(name) ? undefined : stated.get(name);
+  const value = NOT_AS_STATED.has(name) ? undefined : stated.get(name);
+  return value === undefined ? undefined : keptText(value);
 }
 
 /** As by a statement_timeout. */

@@ -20,6 +20,17 @@ const OF_DRIVERS = new Set([
   'timezone',
 ]);
 
+/** A setting's place in the map. Its texts are there, in the key of the settings, and in that of `ofStatements`. */
+const SETTING_BYTES = 80;
+const TEXT_COPIES = 3;
+/** Values up to this size are always read, since the gateway acts on some. */
+const SHORT_BYTES = 256;
+/** About how many of PostgreSQL's own settings take any text from a session. */
+const LISTED_TEXTS = 16;
+
+/** Stands for a value that is too large to keep. Only the session's backend has it, so the session has to stay there. */
+const UNKEPT = '\0\0';
+
 /**
  * What a session has set and a new one of the same role and database has not. Connections of a pool are given a session's settings when
  * they serve it, so equal settings are one object: comparing two sessions costs nothing.
@@ -29,12 +40,20 @@ export class SessionSettings {
   readonly values: ReadonlyMap<string, string>;
   /** What `createsTemporary` says of their search path; null without one. */
   readonly createsTemporary: boolean | null;
+  /** What they keep in memory. */
+  readonly bytes: number;
+  /** Some value is known only to the backend. */
+  readonly hasUnkept: boolean;
   #ofStatements: SessionSettings | null = null;
   #ofDrivers: SessionSettings | null = null;
 
   private constructor(values: ReadonlyMap<string, string>) {
     const searchPath = values.get('search_path');
     this.values = values;
+    this.bytes = values
+      .entries()
+      .reduce((sum, [name, value]) => sum + SETTING_BYTES + TEXT_COPIES * (name.length + value.length), 0);
+    this.hasUnkept = values.values().some((value) => value === UNKEPT);
     this.createsTemporary = searchPath === undefined ? null : createsTemporary(searchPath);
   }
 
@@ -108,7 +127,7 @@ export class SessionSettings {
       if (needsReset && value !== wanted && value !== BLANK && name !== ROLE) statements.push(`RESET ${quoted(name)}`);
     }
     for (const [name, value] of this.values) {
-      if (before.values.get(name) !== value && name !== ROLE) statements.push(setTo(name, value));
+      if (before.values.get(name) !== value && name !== ROLE && value !== UNKEPT) statements.push(setTo(name, value));
     }
     // The others are set with the rights of the user who has logged in.
     const role = this.get(ROLE);
@@ -213,18 +232,23 @@ function failWithLinks(schema: string): string {
     EXCEPTION WHEN connection_does_not_exist OR insufficient_privilege OR undefined_function THEN NULL; END`)}`;
 }
 
-/** What the session of a connection has set, by rows of `settingOf`, without placeholders. */
-export function settingsQuery(roleOid: string): string {
+/** What the session of a connection has set, by rows of `settingOf`, without placeholders. Of the values, about `bytes_max` are read. */
+export function settingsQuery(roleOid: string, bytes_max: number): string {
+  const value = 'pg_catalog.current_setting(name)';
+  const isLarge = `pg_catalog.octet_length(${value}) > ${Math.max(SHORT_BYTES, Math.floor(bytes_max / LISTED_TEXTS))}`;
   let sql =
-    `SELECT ${hex('name')}, ${hex('pg_catalog.current_setting(name)')} FROM pg_catalog.pg_settings WHERE source = 'session'` +
+    `SELECT ${hex('name')}, ${hexUnless(isLarge, value)} FROM pg_catalog.pg_settings WHERE source = 'session'` +
     " AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable', 'session_authorization', 'role')";
   sql += ` UNION ALL SELECT ${hex(literal(ROLE))}, ${hex(`pg_catalog.current_setting(${literal(ROLE)})`)} WHERE ${isSwitched(roleOid)}`;
   return sql;
 }
 
 /** As `settingsQuery`, for those of the names that are placeholders, which are in no table. */
-export function customSettingsQuery(names: readonly string[]): string {
-  return `SELECT ${hex('name')}, coalesce(nullif(${hex('pg_catalog.current_setting(name, true)')}, ''), '00')
+export function customSettingsQuery(names: readonly string[], bytes_max: number): string {
+  const value = 'pg_catalog.current_setting(name, true)';
+  const bytes = `pg_catalog.octet_length(${value})`;
+  const isLarge = `${bytes} > ${SHORT_BYTES} AND pg_catalog.sum(${bytes}) OVER () > ${bytes_max}`;
+  return `SELECT ${hex('name')}, coalesce(nullif(${hexUnless(isLarge, value)}, ''), '00')
     FROM pg_catalog.unnest(ARRAY[${names.map(literal).join(', ')}]::pg_catalog.text[]) name WHERE ${isPlaceholder('name')}`;
 }
 
@@ -232,6 +256,10 @@ export function customSettingsQuery(names: readonly string[]): string {
 export function settingOf([name, value]: readonly (string | null)[]): [string, string] | null {
   if (typeof name !== 'string' || typeof value !== 'string') return null;
   return [Buffer.from(name, 'hex').toString(), Buffer.from(value, 'hex').toString()];
+}
+
+function hexUnless(isLarge: string, expression: string): string {
+  return `CASE WHEN ${isLarge} THEN '${Buffer.from(UNKEPT).toString('hex')}' ELSE ${hex(expression)} END`;
 }
 
 /** In letters that are the same in every client_encoding. */

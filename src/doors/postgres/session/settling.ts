@@ -131,6 +131,12 @@ export class Settling {
     };
     const announced = (isKnown: boolean): void =>
       end(true, isKnown ? undefined : () => output.add(errorResponse(rolesNotKnown())));
+    const listenInPlace = (): void => end(true, () => this.#session.pin('listen'));
+    const read = (isRead: boolean): void =>
+      end(isRead, () => {
+        this.#host.memory.noteTraffic(reader.keptBytes);
+        if (reader.hasUnkept) this.#session.pin('setting');
+      });
     switch (step) {
       case 'announceRevocation':
         this.#host.rightsRevoked(announced);
@@ -139,8 +145,8 @@ export class Settling {
         this.#host.rolesCommitted((result) => announced(result !== RoleSync.failed));
         break;
       case 'moveChannels':
-        if (readsUtf8(connection)) listening.moveFrom(connection, end);
-        else end(true, () => this.#session.pin('listen'));
+        if (readsUtf8(connection)) listening.moveFrom(connection, end, listenInPlace);
+        else listenInPlace();
         break;
       case 'survey':
         pool.functions.refresh(connection, () => end(true, () => this.#oweForFunctions(connection)));
@@ -151,8 +157,8 @@ export class Settling {
         );
         break;
       case 'readSettings':
-        if (due & Due.settings) reader.readChanged(connection, due, end);
-        else reader.read(connection, due, end);
+        if (due & Due.settings) reader.readChanged(connection, due, read);
+        else reader.read(connection, due, read);
         break;
       case 'applySettings':
         connection.changeSettings(reader.settings, (error) => end(error === null));

@@ -2,12 +2,16 @@
 import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { type Effects, OWN_ROLE } from '../sql/statement-effects.ts';
-import { ROLES_ELSEWHERE, refusal } from './refusals.ts';
+import { channelsTooLarge, ROLES_ELSEWHERE, refusal, settingsTooLarge } from './refusals.ts';
+import type { SessionChannels } from './session-channels.ts';
 import type { SessionContext } from './session-context.ts';
+import type { SettingsReader } from './settings-reader.ts';
 
-interface CheckedSession {
+export interface CheckedSession {
   readonly pool: Pool;
   readonly processId: number;
+  readonly reader: SettingsReader;
+  readonly listening: SessionChannels;
 }
 
 export class StatementChecks {
@@ -69,6 +73,19 @@ export class StatementChecks {
     const verdict = this.#verdict;
     this.#verdict = null;
     return verdict !== null && verdict.subject === this.#host.subjectOf(effects) ? verdict.refusal : null;
+  }
+
+  /** As `replacement`, for a statement that is about to run. A Parse is not refused for room that may be there when it is bound. */
+  replacementToRun(effects: Effects, to: ServerConnection): string | null {
+    return this.replacement(effects, to) ?? this.#lackOfRoom(effects);
+  }
+
+  #lackOfRoom(effects: Effects): string | null {
+    const { reader, listening } = this.#session;
+    const hasSettingsRoom = reader.hasRoomFor(effects);
+    if (hasSettingsRoom && listening.hasRoomFor(effects.commands)) return null;
+    this.#host.statistics.refused += 1;
+    return (hasSettingsRoom ? channelsTooLarge : settingsTooLarge)(this.#host.limits.sessionStateBytes_max);
   }
 
   #refused({ demotesSelf, definesRoles, refused }: Effects, to: ServerConnection): string {

@@ -14,7 +14,6 @@ import { statementsTooLarge, tooManyStatements } from '../errors.ts';
 import { Mark } from '../pool/backend-marks.ts';
 import type { PoolMode } from '../pool/kinds.ts';
 import { Expect } from '../pool/pipeline.ts';
-import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
@@ -40,7 +39,7 @@ import { type Described, newServerStatement, type Prepared, type ServerStatement
 import { raisedBind } from './raised-bind.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
-import { StatementChecks } from './statement-checks.ts';
+import { type CheckedSession, StatementChecks } from './statement-checks.ts';
 import { type Change, type StatementNames, typesIfNoRows, type Unnamed } from './statement-names.ts';
 
 /** A statement that nobody has. To name it makes an error where it stands, which is told as that of a changed shape. */
@@ -69,12 +68,10 @@ export const Taken = {
 } as const;
 export type Taken = (typeof Taken)[keyof typeof Taken];
 
-export interface TranslatedSession {
-  readonly pool: Pool;
+export interface TranslatedSession extends CheckedSession {
   /** A demoted cluster has overwritten its wish to write, which its settings or prepared statements may keep for good. */
   wasKeptReadOnly?: boolean;
   readonly mode: PoolMode;
-  readonly processId: number;
   readonly lastStatement: LastStatement;
   readonly statements: StatementNames;
   readonly commands: CommandTracker;
@@ -254,7 +251,7 @@ export class Translator {
     this.#names.dropUnnamed();
     to.unnamed = null;
     to.marks |= Mark.hasRun;
-    const other = effects === null || rest > 0 ? null : this.#checks.replacement(effects, to);
+    const other = effects === null || rest > 0 ? null : this.#checks.replacementToRun(effects, to);
     if (rest > 0) this.#session.note(withUnseen(effects), to);
     else if (effects !== null && other === null) this.#session.note(effects, to);
     if (other !== null) this.#out.addWhole(query(other));
@@ -544,7 +541,7 @@ export class Translator {
   #admit(effects: Effects | null | undefined, to: ServerConnection, chunk: Buffer, start: number): Taken | null {
     if (!effects) return null;
     if (this.#checks.mustCheck(effects) || this.#checks.mustReveal(effects)) return Taken.not;
-    const other = this.#checks.replacement(effects, to);
+    const other = this.#checks.replacementToRun(effects, to);
     if (other === null) return null;
     this.#checks.statementSent();
     const parse = parseMessage('', Buffer.concat([Buffer.from(other), NO_TEXT]));
