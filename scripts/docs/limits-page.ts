@@ -12,6 +12,7 @@ import { COLUMNS_MAX } from '../../src/doors/cql/schema/ddl-tables.ts';
 import { STATEMENTS_LIMITS } from '../../src/doors/cql/session/statements.ts';
 import { JSON_IN_JSON_MAX } from '../../src/doors/cql/types/text.ts';
 import { DEFAULT_LIMITS } from '../../src/doors/postgres/limits.ts';
+import { CHANNEL_BYTES } from '../../src/doors/postgres/session/session-channels.ts';
 import { COPY_BYTES_MAX } from '../../src/doors/redis/collections/copy.ts';
 import { ELEMENT_BYTES_MAX, KEY_NAME_BYTES_MAX } from '../../src/doors/redis/execution/context.ts';
 import { QUEUED_BYTES_MAX, QUEUED_HEAP_BYTES } from '../../src/doors/redis/execution/transaction-state.ts';
@@ -124,6 +125,16 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['requests that wait until their client reads its replies', '1 GiB (`client-query-buffer-limit`)', CLOSED],
     ['unsent replies of a connection', '256 MiB (`client-output-buffer-limit normal`)', CLOSED],
     ['unsent messages of a subscriber', '32 MiB, or 8 MiB for a minute (`client-output-buffer-limit pubsub`)', CLOSED],
+    [
+      'the channels and patterns that clients of all nodes subscribe to',
+      `${ofBudget('subscriptions')}; a name counts as 70 bytes more, once for each node where it is subscribed`,
+      '`ERR the subscriptions of the cluster would take more than`, and nothing is subscribed.',
+    ],
+    [
+      'the prefixes of one client with CLIENT TRACKING BCAST',
+      `${ofBudget('sessionState')}; a prefix counts as 30 bytes more`,
+      '`ERR the prefixes of this client would take more than`, and the earlier ones stay.',
+    ],
   ],
   'Redis scripts': [
     [
@@ -257,6 +268,16 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'the memory of named prepared statements',
       `${ofBudget('sessionStatements')} for a session, ${ofBudget('sqlStatements')} for a node`,
       'A further Parse gets 53200, and the session goes on.',
+    ],
+    [
+      'the settings of one session',
+      `${ofBudget('sessionState')}; a setting counts as about 140 bytes and three times its name and value`,
+      'A further SET of a custom setting gets 53200, and the session goes on.',
+    ],
+    [
+      'the channels of one session',
+      `${ofBudget('sessionState')}, at ${CHANNEL_BYTES} bytes each`,
+      'A further LISTEN gets 53200, and the session goes on.',
     ],
   ],
 };
