@@ -6,6 +6,7 @@ import { Service } from '../../../cluster/view.ts';
 import { answerShare } from '../../common/gathering.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { Executor } from '../execution/executor.ts';
+import { CommandOperation } from '../execution/operation.ts';
 import { ReadAttempt } from '../execution/read-attempt.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
@@ -120,6 +121,20 @@ test('runs that wait at their leader evaluate none of its reads', async () => {
   for (const resume of waiting) resume();
   await expect.poll(() => evaluations('incr'), WAIT).toBe(1);
   expect(evaluations('get')).toBe(0);
+});
+
+test('a run that has stopped for its long replies goes on when they are dropped behind an open write', async () => {
+  const { complete } = CommandOperation.prototype;
+  const commits: (() => void)[] = [];
+  const held = vi.spyOn(CommandOperation.prototype, 'complete');
+  held.mockImplementation(function (this: CommandOperation, outcome) {
+    if (this.command.isWrite) commits.push(() => complete.call(this, outcome));
+    else complete.call(this, outcome);
+  });
+  await sendAndLeave(['RPUSH {a}list 1', ...times(100, 'GET a'), 'RPUSH {a}list 2']);
+  held.mockRestore();
+  for (const commit of commits) commit();
+  await expect.poll(() => other.line('LRANGE {a}list 0 -1'), WAIT).toEqual(['1', '2']);
 });
 
 test('its writes keep their order when the leader changes among dropped reads', async () => {

@@ -66,7 +66,10 @@ export class RunServer {
   }
 
   #serveLeft(from: NodeId, request: Buffer, respond: Respond): void {
-    for (const run of this.#arrivals.laneOf(from, decodeLeft(request)).runs) run.dropReads();
+    const { runs } = this.#arrivals.laneOf(from, decodeLeft(request));
+    for (const run of runs) run.dropReads();
+    // It may have stopped for replies that are now dropped. They fill no piece any more, so nobody would ask for the next.
+    runs[0]?.nextTurn();
     respond(Constant.empty);
   }
 

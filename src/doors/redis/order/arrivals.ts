@@ -11,6 +11,8 @@ const LANES_MAX = threshold('redis.rememberedLanes', 65_536);
 export interface ArrivedRun {
   /** Evaluates what it can. False: it has to wait, and so have the runs behind it. */
   proceed(): boolean;
+  /** Lets it and the runs behind it proceed. */
+  nextTurn(): void;
   /** Its client has gone. */
   dropReads(): void;
 }
