@@ -427,9 +427,7 @@ export class RedisDoor implements Door {
     const now_ms = this.#services.clock.wall_ms();
     for (const connection of this.#connections) {
       if (this.#services.monitors.has(connection) || connection.waitsForMemory) continue;
-      // The reads of a client that does not read stay in flight until it does (order/lane.ts).
-      const isIdle = connection.inFlightCount === 0 || (connection.awaitsClient && connection.blocked === undefined);
-      if (isIdle && !connection.isListening && now_ms - connection.lastActive_ms > limit_ms) connection.destroy();
+      if (connection.isIdle && now_ms - connection.lastActive_ms > limit_ms) connection.destroy();
     }
     return this.#connections.size > 0;
   }

@@ -459,6 +459,12 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
     return this.#socket.writableLength > UNSENT_BYTES_MAX.value && this.#socket.writableNeedDrain;
   }
 
+  /** It is the client's turn. The reads of one that is behind stay in flight until `drain` (order/lane.ts), however little is left to send. */
+  get isIdle(): boolean {
+    if (this.isListening || this.blocked !== undefined) return false;
+    return this.inFlightCount === 0 || this.#socket.writableNeedDrain;
+  }
+
   /** Back-pressure: the socket is not read while the node is behind. Who has not logged in gets no buffer either. */
   #regulate(): void {
     const state = this.#state;
@@ -751,7 +757,10 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
     this.#host.memory.noteTraffic(bytes);
     statistics.bytesOut += bytes;
     statistics.writesProcessed += 1;
-    return this.#limitOutput(this.#socket.writableLength);
+    const unsentBytes = this.#socket.writableLength;
+    // The wait for the client begins now, however long these replies have taken.
+    if (unsentBytes > 0 && unsentBytes <= bytes) this.lastActive_ms = this.door.clock.wall_ms();
+    return this.#limitOutput(unsentBytes);
   }
 
   #limitOutput(unsentBytes: number): boolean {

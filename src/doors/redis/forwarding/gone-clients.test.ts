@@ -4,6 +4,7 @@ import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ReplyBacklog } from '../../../cluster/transport/reply-backlog.ts';
 import { Service } from '../../../cluster/view.ts';
 import { answerShare } from '../../common/gathering.ts';
+import type { Connection } from '../connection/connection.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { Executor } from '../execution/executor.ts';
 import { CommandOperation } from '../execution/operation.ts';
@@ -200,12 +201,27 @@ test('a client that does not read is not fetched for, takes no room at the leade
   expect(await read(client, 300)).toEqual(times(300, VALUE));
 });
 
-test('its resting reads do not keep it from being closed as idle', async () => {
+// The lane rests until all is sent. A client that reads a part and then stops leaves less than made it rest.
+test.each([100_000, 2_000_000])('with %i bytes unsent, it is closed as idle though its reads rest', async (bytes) => {
   await send(times(300, 'GET a'));
   await expect.poll(() => evaluations('get'), WAIT).toBeGreaterThan(0);
   await settle();
+  await expect.poll(() => answerShare.used_bytes, WAIT).toBe(0);
+  await settle();
+  vi.spyOn((connections()[0] as Connection).link.socket, 'writableLength', 'get').mockReturnValue(bytes);
   await (await doors.single()).line('CONFIG SET timeout 1');
   await expect.poll(() => connections().length, WAIT).toBe(0);
+});
+
+test('it is not idle for the time that it has waited for its first reply', async () => {
+  doors.cluster.isDelayed = () => true;
+  await other.call('SET', 'a', Buffer.alloc(16_000_000));
+  await send(times(2, 'GET a'));
+  await expect.poll(() => connections()[0]?.commandCount, WAIT).toBe(2);
+  const connection = Object.assign(connections()[0] as Connection, { lastActive_ms: 0 });
+  doors.cluster.isDelayed = () => false;
+  await expect.poll(() => connection.outputBytes, WAIT).toBeGreaterThan(0);
+  expect(connection.lastActive_ms).toBeGreaterThan(0);
 });
 
 test('its reads do not wait beyond a change of rights', async () => {
