@@ -3,10 +3,11 @@
  * key.
  *
  * A swap takes two changes: the first tells all live nodes the new map, the second retires the old one. Leaders refuse
- * commands that were routed by a retired map, so a node that was cut off meanwhile cannot write to the wrong database.
+ * commands that a retired map has routed to a database whose number has changed, so a node that was cut off meanwhile cannot write
+ * to the wrong one.
  */
 import { type Catalog, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
-import { DATABASE_COUNT } from '../keys/databases.ts';
+import { DATABASE_COUNT, databaseOf } from '../keys/databases.ts';
 
 export const DATABASES_SECTION = 'redis-databases';
 const RECORD = 'map';
@@ -35,6 +36,8 @@ export class DatabaseMap {
   onSwap: () => void = () => undefined;
   readonly #catalog: Catalog;
   #version = 0;
+  /** By physical database: an epoch from which on it has had its number. */
+  readonly #numberedSince = new Array<number>(DATABASE_COUNT).fill(0);
 
   constructor(catalog: Catalog) {
     this.#catalog = catalog;
@@ -55,6 +58,11 @@ export class DatabaseMap {
     return this.current.physical.indexOf(physical);
   }
 
+  /** Whether a command that the map of `epoch` has routed to `keySlot` may be in the wrong database. */
+  isMisrouted(epoch: number, keySlot: number): boolean {
+    return epoch < this.current.epoch_min && epoch < (this.#numberedSince[databaseOf(keySlot)] as number);
+  }
+
   /** Rejects as the catalog does. */
   async swap(a: number, b: number): Promise<void> {
     if (a === b) return;
@@ -66,13 +74,21 @@ export class DatabaseMap {
 
   #load(): void {
     const { version, records } = this.#catalog.section(DATABASES_SECTION);
-    const { epoch } = this.current;
+    const before = this.current;
     // A replica that is being rebuilt begins without records. The epoch cannot tell: a restore may lower it.
     if (version <= this.#version) return;
     this.#version = version;
     this.current = (records.get(RECORD) ?? UNSWAPPED) as MapRecord;
-    if (this.current.epoch !== epoch) this.onSwap();
+    if (this.current.epoch === before.epoch) return;
+    for (const physical of renumbered(before, this.current)) this.#numberedSince[physical] = this.current.epoch;
+    this.onSwap();
   }
+}
+
+/** The physical databases that may have had another number in between. All, unless the one map follows the other. */
+function renumbered(before: MapRecord, after: MapRecord): readonly number[] {
+  if (after.epoch !== before.epoch + 1) return after.physical;
+  return after.physical.filter((physical, database) => physical !== before.physical[database]);
 }
 
 /** By number, from the records of the section. */

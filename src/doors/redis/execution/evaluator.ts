@@ -206,7 +206,7 @@ export class Evaluator {
     const { meter } = this;
     context.isDiskFull = transaction.isOnReserve === true;
     meter?.begin(keySlot, transaction);
-    if (mapEpoch < this.databases.current.epoch_min) throw replyError(ErrorText.swapped);
+    if (this.databases.isMisrouted(mapEpoch, keySlot)) throw replyError(ErrorText.swapped);
     if (meter !== undefined) {
       context.noTouch = owner.requester?.noTouch === true;
       // @ASUSER counts as a write, also when it carries EVAL_RO to a replica.

@@ -224,6 +224,13 @@ test('it is not idle for the time that it has waited for its first reply', async
   expect(connection.lastActive_ms).toBeGreaterThan(0);
 });
 
+test('its reads outlast a SWAPDB of other databases', async () => {
+  const client = await send(times(300, 'GET a'));
+  await expect.poll(() => evaluations('get'), WAIT).toBeGreaterThan(0);
+  expect(await other.last('SWAPDB 1 2|SWAPDB 2 3')).toBe('OK');
+  expect(await read(client, 300)).toEqual(times(300, VALUE));
+});
+
 test('its reads do not wait beyond a change of rights', async () => {
   await send(times(150, 'GET a'));
   await expect.poll(() => evaluations('get'), WAIT).toBeGreaterThan(0);

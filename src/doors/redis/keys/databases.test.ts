@@ -4,6 +4,7 @@ import { Outcome } from '../../../tablet/operation.ts';
 import type { Connection } from '../connection/connection.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { KEY_NAME_BYTES_MAX } from '../execution/context.ts';
+import { DatabaseMap } from '../execution/database-map.ts';
 import { askLeader } from '../execution/fan-out.ts';
 import { findNoReceipts } from '../forwarding/lost-replies.test-support.ts';
 import { encodeRun } from '../forwarding/run-codec.ts';
@@ -165,8 +166,8 @@ test('SWAPDB reaches blocked and watching clients, events and the cluster port',
   expect(String(await watcher.next())).toContain('__keyevent@2__:set');
 });
 
-test('a node that has missed a SWAPDB cannot write', async () => {
-  await last('SWAPDB 1 2');
+test.each(['SWAPDB 1 2', 'SWAPDB 2 1|SWAPDB 3 4'])('a node that has missed %s cannot write', async (swaps) => {
+  await last(swaps);
   const place = { lane: 1, position: 0, isFollowing: false, ticket: 0, mark: undefined };
   const set = {
     request: Request.of('SET', 'k', 'v'),
@@ -179,6 +180,12 @@ test('a node that has missed a SWAPDB cannot write', async () => {
   const reply = await new Promise((resolve) => doors.cluster.routers[1]?.call(1, Service.redisCommand, stale, resolve));
   expect(String(reply)).toContain('TRYAGAIN databases were swapped');
   expect(doors.cluster.entries().size).toBe(0);
+});
+
+test('a node that has not seen each swap trusts no earlier map', async () => {
+  await last('SWAPDB 1 2|SWAPDB 1 2');
+  const late = new DatabaseMap(doors.catalog);
+  expect([1, 2].map((epoch) => late.isMisrouted(epoch, slotOfDatabase(1)))).toEqual([true, false]);
 });
 
 test('at every cluster port a transaction takes any keys of a database 0 that is on one tablet', async () => {
