@@ -1,4 +1,5 @@
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Server, Socket } from 'node:net';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { ConnectionLost } from '../connection-lost.ts';
 import { ClusterClient, OutcomeUnknown } from './cluster-client.ts';
@@ -110,11 +111,40 @@ describe('a connection', () => {
 });
 
 test('a connection that is not answered in time is closed, and says that the command left', async () => {
-  const port = await serve(() => '');
-  const connection = new RespConnection('127.0.0.1', port, { timeout_ms: 20 });
+  const socket = connect(await serve(() => ''), '127.0.0.1');
+  const connection = new RespConnection('', 0, { socket, timeout_ms: 20 });
   open.push(connection);
+  await once(socket, 'connect');
   await expect(connection.send('A')).rejects.toMatchObject({ sent: true, message: 'no answer within 20 ms' });
   expect(connection.lost).toBe(true);
+});
+
+describe('a long reply that is complete', () => {
+  const LENGTH = 5_000_000;
+
+  function receiveLong(): { socket: Socket; reply: Promise<number> } {
+    const socket = new Socket();
+    vi.spyOn(socket, 'write').mockReturnValue(true);
+    const connection = new RespConnection('', 0, { socket });
+    open.push(connection);
+    const reply = connection.send('GET', 'k').then((value) => String(value).length);
+    socket.emit('data', Buffer.from(`$${LENGTH}\r\n${'x'.repeat(LENGTH)}`));
+    socket.emit('data', Buffer.from('\r\n'));
+    return { socket, reply };
+  }
+
+  test('is given though the connection is reset behind it', async () => {
+    const { socket, reply } = receiveLong();
+    socket.emit('error', new Error('read ECONNRESET'));
+    expect(await reply).toBe(LENGTH);
+  });
+
+  test('is given though messages follow it without a pause', async () => {
+    const { socket, reply } = receiveLong();
+    const messages = setInterval(() => socket.emit('data', Buffer.from('>0\r\n')), 0);
+    open.push({ close: () => clearInterval(messages) });
+    expect(await reply).toBe(LENGTH);
+  });
 });
 
 describe('the cluster client', () => {

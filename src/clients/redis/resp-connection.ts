@@ -48,7 +48,6 @@ interface Waiter {
 
 const WATCH_INTERVAL_MS = 50;
 const LONG_REPLY_BYTES = 4 * 1_048_576;
-const PAUSE_MS = 10;
 const JOINED_CHARS_MAX = 65_536;
 const [CR, LF] = [0x0d, 0x0a];
 /** A line up to this length is searched and read by a loop, which is faster than calls into native code. */
@@ -63,9 +62,10 @@ export class RespConnection {
   /** Its first `#unread` bytes are the start of a reply. */
   #received: Buffer = Buffer.alloc(0);
   #unread = 0;
-  /** So many were too few for that reply. */
-  #triedBytes = 0;
-  #pause: NodeJS.Timeout | undefined;
+  /** How long the last try at that reply took, if it is long. Otherwise 0. */
+  #tried_ms = 0;
+  /** Set while bytes have arrived that wait for the next try. */
+  #nextTry: NodeJS.Timeout | undefined;
   #batch: string[] = [];
   #lost = false;
   #connected = false;
@@ -82,11 +82,8 @@ export class RespConnection {
       this.#connected = true;
     });
     this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk));
-    this.#socket.on('error', (error) => this.#lose(messageOf(error), error));
-    this.#socket.on('close', () => {
-      this.#parseOrLose();
-      this.#lose('the connection was closed');
-    });
+    this.#socket.on('error', (error) => this.#ended(messageOf(error), error));
+    this.#socket.on('close', () => this.#ended('the connection was closed'));
     const { timeout_ms } = options;
     if (timeout_ms === undefined) return;
     this.#watch = setInterval(
@@ -135,10 +132,17 @@ export class RespConnection {
     this.#socket.uncork();
   }
 
+  /** Replies that have arrived are still given. */
+  #ended(reason: string, cause?: unknown): void {
+    this.#parseOrLose();
+    this.#lose(reason, cause);
+  }
+
   #lose(reason: string, cause?: unknown): void {
     if (this.#lost) return;
     this.#lost = true;
     clearInterval(this.#watch);
+    clearTimeout(this.#nextTry);
     this.#socket.destroy();
     // A connection that never came about has sent nothing.
     for (const waiter of this.#waiting.splice(this.#taken))
@@ -150,13 +154,14 @@ export class RespConnection {
     if (length > this.#received.length) this.#received = Buffer.concat([this.#received], 2 * length);
     chunk.copy(this.#received, this.#unread);
     this.#unread = length;
-    clearTimeout(this.#pause);
-    // A reply is parsed from its start at each try. So a long one is tried only when it has grown by half, or its bytes pause.
-    if (this.#triedBytes < LONG_REPLY_BYTES || length >= 1.5 * this.#triedBytes) this.#parseOrLose();
-    else this.#pause = setTimeout(() => this.#parseOrLose(), PAUSE_MS);
+    // A reply is parsed from its start at each try. So the tries at a long one take at most half of the time.
+    if (this.#tried_ms === 0) this.#parseOrLose();
+    else this.#nextTry ??= setTimeout(() => this.#parseOrLose(), this.#tried_ms);
   }
 
   #parseOrLose(): void {
+    clearTimeout(this.#nextTry);
+    this.#nextTry = undefined;
     try {
       if (!this.#lost) this.#parse();
     } catch (error) {
@@ -166,6 +171,7 @@ export class RespConnection {
 
   #parse(): void {
     const length = this.#unread;
+    const start_ms = length < LONG_REPLY_BYTES ? 0 : performance.now();
     const bytes = this.#received.subarray(0, length);
     const { encoding, elements_max = Number.POSITIVE_INFINITY } = this.#options;
     let at = 0;
@@ -178,7 +184,7 @@ export class RespConnection {
     }
     if (at > 0) bytes.copyWithin(0, at);
     this.#unread = length - at;
-    this.#triedBytes = this.#unread;
+    this.#tried_ms = this.#unread < LONG_REPLY_BYTES ? 0 : Math.ceil(performance.now() - start_ms);
   }
 
   #deliver(value: RespValue): void {
