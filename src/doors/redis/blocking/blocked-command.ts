@@ -19,6 +19,7 @@ import { errorText } from '../protocol/resp-reader.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import type { Command } from '../table/command-table.ts';
 import type { Sleeper } from './blocking.ts';
+import type { SharedCalls } from './shared-calls.ts';
 import { parseNotice, type WaitNotice } from './wait.ts';
 
 /** Timers know no longer delay: 24 days. */
@@ -65,6 +66,10 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
 
   get requester(): Requester {
     return this.#connection;
+  }
+
+  get calls(): SharedCalls {
+    return this.#connection.door.executor.blocking.calls;
   }
 
   /** Beside its request, which counts with its reply. */
@@ -179,6 +184,12 @@ class Attempt extends CommandOperation {
   override elsewhere(node: NodeId): void {
     if (this.#takeInterruption()) this.finish();
     else super.elsewhere(node);
+  }
+
+  /** A run of reads that is lost is abandoned by a name that all runs without a lane share, so readers go alone. */
+  protected override sendWithoutLane(node: NodeId): void {
+    if (this.isRepeatable) super.sendWithoutLane(node);
+    else this.owner.calls.send(node, this);
   }
 
   #takeInterruption(): boolean {

@@ -1,8 +1,14 @@
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
+import { turns } from '../../../tablet/host-rig.test-support.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { hasRedis, startRedis } from '../differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import type { CommandOperation } from '../execution/operation.ts';
 import { type Decoded, RawClient } from '../raw-client.test-support.ts';
+import { BlockedCommand } from './blocked-command.ts';
+import { SharedCalls } from './shared-calls.ts';
+import { WaitQueues } from './wait-queues.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -146,4 +152,155 @@ test('a newcomer gets an element that a waiter does not come for', async () => {
   doors.cluster.unreachable.add(2);
   await main.line('RPUSH q a');
   expect(await main.line('BLPOP q 0.05')).toEqual(['q', 'a']);
+});
+
+describe('workers that are woken together', () => {
+  const jobs = (count: number): string[] => Array.from({ length: count }, (_, index) => `job${index}`);
+  const jobsIn = (reply: Decoded): string[] => String(reply).match(/job\d+/g) ?? [];
+  const logEntries = (): number => doors.cluster.storeOf(0).replica.raft.lastIndex;
+
+  /** They begin to wait one after the other. */
+  async function startWorkers(count: number, line: string, nodeOf = (_index: number) => 2) {
+    const workers: { client: RawClient; reply: Promise<Decoded> }[] = [];
+    for (let index = 0; index < count; index += 1) {
+      const client = await doors.single(nodeOf(index));
+      const clients = doors.doors[nodeOf(index) - 1]?.clients;
+      const id = Number(await client.line('CLIENT ID'));
+      workers.push({ client, reply: client.line(line.replace('%', String(index))) });
+      while (clients?.get(id)?.blocked?.isWaiting !== true) await turns(1);
+    }
+    return workers;
+  }
+
+  const jobsOf = async (workers: readonly { reply: Promise<Decoded> }[]): Promise<string[]> =>
+    (await Promise.all(workers.map(({ reply }) => reply))).flatMap(jobsIn);
+
+  afterEach(() => vi.restoreAllMocks());
+
+  const GROUP = 'XGROUP CREATE q g $ MKSTREAM';
+  /** The group cannot tell how many entries it has yet to read. */
+  const GROUP_WITH_GAP = `${GROUP}|XADD q 1 f v|XADD q 2 f v|XADD q 3 f v|XDEL q 2|XGROUP SETID q g 3`;
+  const READ_GROUP = 'XREADGROUP GROUP g c% COUNT 1 BLOCK 0 STREAMS q >';
+  const add = {
+    left: (all: string[]) => `LPUSH q ${all.join(' ')}`,
+    right: (all: string[]) => `RPUSH q ${all.join(' ')}`,
+    rising: (all: string[]) => `ZADD q ${all.map((job, index) => `${index} ${job}`).join(' ')}`,
+    falling: (all: string[]) => `ZADD q ${all.map((job, index) => `${-index} ${job}`).join(' ')}`,
+    stream: (all: string[]) => `MULTI|${all.map((job) => `XADD q * f ${job}`).join('|')}|EXEC`,
+  };
+
+  test.each([
+    ['BLPOP {q}2 q 0', 'right', 1, 'PING'],
+    ['BRPOP q 0', 'left', 1, 'PING'],
+    ['BLMPOP 0 1 q LEFT COUNT 3', 'right', 3, 'PING'],
+    ['BLMOVE q {q}2 LEFT LEFT 0', 'right', 1, 'PING'],
+    ['BRPOPLPUSH q {q}2 0', 'left', 1, 'PING'],
+    ['BZPOPMIN q 0', 'rising', 1, 'PING'],
+    ['BZPOPMAX q 0', 'falling', 1, 'PING'],
+    ['BZMPOP 0 1 q MIN COUNT 2', 'rising', 2, 'PING'],
+    [READ_GROUP, 'stream', 1, GROUP],
+    [READ_GROUP.replace('COUNT 1', 'COUNT 2 CLAIM 600000'), 'stream', 2, GROUP],
+    [READ_GROUP, 'stream', 1, GROUP_WITH_GAP],
+  ] as const)('share calls and log entries, and keep their order: %s %s %i %s', async (line, how, count, before) => {
+    await main.last(before);
+    const workers = await startWorkers(100, line);
+    const call = vi.spyOn(RigRouter.prototype, 'call');
+    const entries = logEntries();
+    const all = jobs(100 * count);
+    await main.last(add[how](all));
+    expect(await jobsOf(workers)).toEqual(all);
+    // The background has calls and entries of its own, at any time.
+    const calls = call.mock.calls.filter(([, , request]) => /WAKE|@BLOCK/.test(Buffer.from(request).latin1Slice()));
+    // A round trip is a wake-up and a run. Entries that cannot be counted take seven, and more if a slow turn cuts a run.
+    expect(calls.length).toBeLessThanOrEqual(before === GROUP_WITH_GAP ? 100 : 4);
+    expect(logEntries() - entries).toBeLessThan(50);
+  });
+
+  test("on the leader's node share the log entry of the push", async () => {
+    const workers = await startWorkers(50, 'BLPOP q 0', () => 1);
+    const entries = logEntries();
+    await main.line(add.right(jobs(50)));
+    expect(await jobsOf(workers)).toEqual(jobs(50));
+    expect(logEntries() - entries).toBe(1);
+  });
+
+  test('are those that have waited longest, on whichever node', async () => {
+    const workers = await startWorkers(90, 'BLPOP q {q}2 0', (index) => 1 + (index % 3));
+    const entries = logEntries();
+    await main.line(add.right(jobs(60)));
+    const taken = await jobsOf(workers.slice(0, 60));
+    expect(logEntries() - entries).toBeLessThan(30);
+    expect(taken.toSorted()).toEqual(jobs(60).toSorted());
+    for (const node of [0, 1, 2]) {
+      const ofNode = taken.filter((_, index) => index % 3 === node);
+      expect(ofNode).toEqual(jobs(60).filter((job) => ofNode.includes(job)));
+    }
+  });
+
+  test.each([
+    ['BLPOP q 0', 'right', 1, 1],
+    ['BLPOP q 0', 'right', 10, 10],
+    ['BLMPOP 0 1 q LEFT COUNT 10', 'right', 25, 3],
+    ['XREADGROUP GROUP g c% BLOCK 0 STREAMS q >', 'stream', 30, 1],
+    [READ_GROUP, 'stream', 5, 5],
+  ] as const)('are no more than get something, and one: %s %s %i', async (line, how, pushed, served) => {
+    if (how === 'stream') await main.line(GROUP);
+    const workers = await startWorkers(40, line);
+    const attempts = vi.spyOn(BlockedCommand.prototype, 'wake');
+    const keyChanged = vi.spyOn(WaitQueues.prototype, 'keyChanged');
+    await main.last(add[how](jobs(pushed)));
+    expect(await jobsOf(workers.slice(0, served))).toEqual(jobs(pushed));
+    await vi.waitUntil(() => !(keyChanged.mock.contexts[0] as WaitQueues).hasWoken);
+    expect(attempts.mock.calls.length).toBeLessThanOrEqual(served + 1);
+  });
+
+  test('keep their order when some attempts have to be repeated', async () => {
+    const workers = await startWorkers(20, 'BLPOP q 0');
+    const { send } = SharedCalls.prototype;
+    let count = 0;
+    vi.spyOn(SharedCalls.prototype, 'send').mockImplementation(function (this: SharedCalls, node, attempt) {
+      count += 1;
+      if (count === 3 || count === 7) (attempt as CommandOperation).complete(Outcome.notLeader);
+      else send.call(this, node, attempt);
+    });
+    await main.line(add.right(jobs(20)));
+    expect(await jobsOf(workers)).toEqual(jobs(20));
+  });
+
+  /** Runs `event` once, when the workers behind the first have been called and have not heard of it yet. */
+  function beforeSecondWakeUp(event: () => void): void {
+    let count = 0;
+    doors.cluster.refusalOf = (request) => {
+      if (request.includes('WAKE') && ++count === 2) event();
+      return null;
+    };
+  }
+
+  test('pass on the turns of those that leave or lose their rights', async () => {
+    const workers = await startWorkers(30, 'BLPOP q 0');
+    const blocked = doors.doors[1]?.clients.all().map((client) => client.blocked) ?? [];
+    beforeSecondWakeUp(() => {
+      for (const each of blocked.slice(1, 6)) each?.timeOut();
+      for (const each of blocked.slice(6, 11)) each?.fail('NOPERM');
+    });
+    await main.line(add.right(jobs(15)));
+    expect(await jobsOf(workers.slice(0, 25))).toEqual(jobs(15));
+    expect(await jobsOf(workers.slice(1, 11))).toEqual([]);
+  });
+
+  test.each([2, 3])('get every job once when node %i becomes the leader meanwhile', async (leader) => {
+    const workers = await startWorkers(30, 'BLPOP q 0');
+    beforeSecondWakeUp(() => doors.cluster.setLeader(1, leader));
+    await main.line(add.right(jobs(30)));
+    expect((await jobsOf(workers)).toSorted()).toEqual(jobs(30).toSorted());
+  });
+
+  test('get their jobs when the replies of their run are lost', async () => {
+    const workers = await startWorkers(30, 'BLPOP q 0');
+    beforeSecondWakeUp(() => {
+      doors.cluster.loseNextReply = true;
+    });
+    await main.line(add.right(jobs(30)));
+    expect(await jobsOf(workers)).toEqual(jobs(30));
+  });
 });

@@ -12,7 +12,9 @@ import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
 import type { Topology } from '../execution/topology.ts';
 import { Request } from '../protocol/request.ts';
-import { type Ticket, WaitQueues } from './wait-queues.ts';
+import { SharedCalls } from './shared-calls.ts';
+import type { Ticket } from './wait.ts';
+import { WaitQueues } from './wait-queues.ts';
 
 export interface Sleeper {
   /** Runs the command again. */
@@ -34,19 +36,24 @@ const RECEIVED = Buffer.alloc(0);
 
 export class Blocking {
   readonly queues = new WaitQueues((ticket) => {
-    this.#due.push(ticket);
+    if (ticket.owner === this.self) this.#dueHere.push(ticket.id);
+    else if (this.#dueElsewhere.push(ticket) === 1) this.#clock?.endOfTurn(() => this.#wakeElsewhere());
     this.#ticks?.wake();
   });
+  readonly calls = new SharedCalls();
   readonly #router: Router;
   readonly #topology: Topology;
   readonly #life: string;
   /** By ticket, in order of arrival. */
   readonly #sleepers = new Map<string, Sleeper>();
-  readonly #due: Ticket[] = [];
+  readonly #dueHere: string[] = [];
+  /** Those of a whole turn share one signal for each node. */
+  readonly #dueElsewhere: Ticket[] = [];
   readonly #unsent: Signal[] = [];
   #lastTicket = 0;
   #viewVersion = -1;
   #isWaking = false;
+  #clock: Clock | undefined;
   #ticks: Repeater | undefined;
 
   /** `life`: a text that no other process of the cluster has. */
@@ -66,6 +73,7 @@ export class Blocking {
   }
 
   start(clock: Clock): void {
+    this.#clock = clock;
     this.#ticks = new Repeater(clock, TICK_MS, () => this.#tick());
     this.#router.watchTablets({ viewChanged: () => this.#ticks?.wake() });
   }
@@ -90,18 +98,15 @@ export class Blocking {
 
   /** Called outside of transactions. Clients of this node run at once, so a pop shares the log entry of its push. */
   wakeDue(): void {
-    if (this.#due.length === 0 || this.#isWaking) return;
+    if (this.#dueHere.length === 0 || this.#isWaking) return;
     this.#isWaking = true;
-    while (this.#due.length > 0) {
-      const byOwner = new Map<NodeId, string[]>();
-      for (const { owner, id } of this.#due.splice(0)) {
-        const ids = byOwner.get(owner);
-        if (ids === undefined) byOwner.set(owner, [id]);
-        else ids.push(id);
-      }
-      for (const [node, ids] of byOwner) this.#send({ node, word: 'WAKE', ids });
-    }
+    while (this.#dueHere.length > 0) this.#receive({ node: this.self, word: 'WAKE', ids: this.#dueHere.splice(0) });
     this.#isWaking = false;
+  }
+
+  #wakeElsewhere(): void {
+    for (const [node, tickets] of Map.groupBy(this.#dueElsewhere.splice(0), ({ owner }) => owner))
+      this.#send({ node, word: 'WAKE', ids: tickets.map(({ id }) => id) });
   }
 
   #send(signal: Signal): void {
@@ -125,7 +130,9 @@ export class Blocking {
     }
     const gone = ids.filter((id) => !this.#sleepers.has(id));
     if (gone.length > 0) this.#send({ node, word: 'CANCEL', ids: gone });
-    for (const id of ids) this.#sleepers.get(id)?.wake();
+    this.calls.gather(() => {
+      for (const id of ids) this.#sleepers.get(id)?.wake();
+    });
   }
 
   /** True while a ticket or a signal waits for the next one. */
@@ -135,7 +142,9 @@ export class Blocking {
     if (version !== this.#viewVersion) {
       this.#viewVersion = version;
       this.queues.evict(({ owner, slot }) => !topology.isAlive(owner) || topology.tabletOf(slot)?.leader !== self);
-      for (const sleeper of this.#sleepers.values()) sleeper.checkLeader();
+      this.calls.gather(() => {
+        for (const sleeper of this.#sleepers.values()) sleeper.checkLeader();
+      });
     }
     this.queues.tick(TURN_TICKS_MAX);
     for (const signal of this.#unsent.splice(0)) {

@@ -4,28 +4,25 @@
  *
  * Invariants:
  * 1. A change of a key wakes the first ticket of each of its queues (all tickets of READERS).
- * 2. A woken ticket that leaves passes its turn on. One that has found nothing keeps its place.
+ * 2. A woken ticket that leaves passes its turn on, to as many as there are elements for. One that has found nothing keeps its place.
  * 3. A ticket that is evicted is woken, so that its owner queues again wherever the leader is.
+ * 4. A ticket that comes out of turn is woken again when the one that it has to follow has come or left. That one has arrived earlier
+ *    and is woken, so the wait ends.
  */
 import type { NodeId } from '../../../cluster/view.ts';
-import { READERS, type Wait } from './wait.ts';
-
-export interface Ticket {
-  readonly id: string;
-  /** The node that the client is connected to. */
-  readonly owner: NodeId;
-  readonly slot: number;
-  readonly wait: Wait;
-}
+import { TurnQueue } from './turn-queue.ts';
+import { type LeftOver, READERS, type Ticket } from './wait.ts';
 
 /** The queues of one key, by interest. */
-type KeyQueues = Map<string, Set<Ticket>>;
+type KeyQueues = Map<string, TurnQueue>;
 
 export class WaitQueues {
   readonly #tickets = new Map<string, Ticket>();
   readonly #slots = new Map<number, Map<string, KeyQueues>>();
   /** Tickets whose owners have not come back yet, with the ticks that have passed. */
   readonly #woken = new Map<Ticket, number>();
+  /** Those that have come out of turn, by the ticket that they follow. They count as woken. */
+  readonly #followers = new Map<Ticket, Set<Ticket>>();
   readonly #onWake: (ticket: Ticket) => void;
 
   /** `onWake` may be called inside a transaction, and must not run commands. */
@@ -43,11 +40,39 @@ export class WaitQueues {
     return count;
   }
 
+  /**
+   * Before an attempt. Returns its ticket if it must not run yet: attempts that are woken together can overtake each other, as when one
+   * is repeated, or its client's node still awaits an earlier reply.
+   */
+  holdBack(id: string): Ticket | undefined {
+    const ticket = this.#tickets.get(id);
+    const earlier = ticket && this.#predecessorOf(ticket);
+    if (ticket === undefined || earlier === undefined) return undefined;
+    this.#followers.set(earlier, (this.#followers.get(earlier) ?? new Set<Ticket>()).add(ticket));
+    this.#woken.set(ticket, 0);
+    return ticket;
+  }
+
+  /** A called ticket follows those of its own node. One that nobody has called follows any. */
+  #predecessorOf(ticket: Ticket): Ticket | undefined {
+    let isCalled = false;
+    let other: Ticket | undefined;
+    for (const key of ticket.wait.keys) {
+      const queue = this.#queueOf(ticket, key);
+      const first = queue.firstCalled(ticket.owner);
+      if (first === ticket) isCalled = true;
+      else if (first !== undefined) return first;
+      else other ??= queue.firstCalled();
+    }
+    return isCalled ? undefined : other;
+  }
+
   /** The command has found nothing. */
   enter(ticket: Ticket): void {
     const known = this.#tickets.get(ticket.id);
     if (known !== undefined) {
-      this.#woken.delete(known);
+      for (const key of known.wait.keys) this.#queueOf(known, key).foundEmpty();
+      this.#settle(known);
       return;
     }
     this.#tickets.set(ticket.id, ticket);
@@ -56,24 +81,29 @@ export class WaitQueues {
     const { interest } = ticket.wait;
     for (const key of ticket.wait.keys) {
       const queues: KeyQueues = keys.get(key) ?? new Map();
-      keys.set(key, queues.set(interest, (queues.get(interest) ?? new Set<Ticket>()).add(ticket)));
+      const queue = queues.get(interest) ?? new TurnQueue();
+      keys.set(key, queues.set(interest, queue));
+      queue.add(ticket);
     }
   }
 
   /** The command was served, has failed or was given up. */
-  leave(id: string): void {
+  leave(id: string, leftOver?: LeftOver): void {
     const ticket = this.#tickets.get(id);
     if (ticket === undefined) return;
     this.#tickets.delete(id);
     const { interest } = ticket.wait;
-    const passesTurn = this.#woken.delete(ticket) && interest !== READERS;
+    const passesTurn = this.#woken.has(ticket) && interest !== READERS;
     const keys = this.#slots.get(ticket.slot) as Map<string, KeyQueues>;
+    this.#settle(ticket);
     for (const key of new Set(ticket.wait.keys)) {
       const queues = keys.get(key) as KeyQueues;
-      const queue = queues.get(interest) as Set<Ticket>;
+      const queue = queues.get(interest) as TurnQueue;
+      if (leftOver?.has(key)) queue.foundLeft(ticket, leftOver.get(key));
       queue.delete(ticket);
-      if (passesTurn) this.#wakeQueue(queue);
-      if (queue.size === 0) queues.delete(interest);
+      // Even if nothing is left: the operation may still be refused, and its elements stay.
+      if (passesTurn) queue.call(this.#wake);
+      if (queue.tickets.size === 0) queues.delete(interest);
       if (queues.size === 0) keys.delete(key);
     }
     if (keys.size === 0) this.#slots.delete(ticket.slot);
@@ -82,7 +112,11 @@ export class WaitQueues {
   keyChanged(slot: number, key: string): void {
     if (this.#tickets.size === 0) return;
     const queues = this.#slots.get(slot)?.get(key);
-    if (queues !== undefined) for (const queue of queues.values()) this.#wakeQueue(queue);
+    if (queues === undefined) return;
+    for (const [interest, queue] of queues) {
+      if (interest === READERS) queue.tickets.forEach(this.#wake);
+      else queue.call(this.#wake);
+    }
   }
 
   slotsChanged(first: number, last: number): void {
@@ -107,16 +141,26 @@ export class WaitQueues {
     }
   }
 
-  #wakeQueue(queue: ReadonlySet<Ticket>): void {
-    for (const ticket of queue) {
-      this.#wake(ticket);
-      if (ticket.wait.interest !== READERS) return;
+  #queueOf({ slot, wait }: Ticket, key: string): TurnQueue {
+    return this.#slots.get(slot)?.get(key)?.get(wait.interest) as TurnQueue;
+  }
+
+  /** Nobody waits for this ticket's owner any more. */
+  #settle(ticket: Ticket): void {
+    this.#woken.delete(ticket);
+    const followers = this.#followers.get(ticket);
+    if (followers === undefined) return;
+    this.#followers.delete(ticket);
+    for (const follower of followers) {
+      // One that has lost its ticket meanwhile has to queue again.
+      if (this.#woken.has(follower)) this.#woken.set(follower, 0);
+      this.#onWake(follower);
     }
   }
 
-  #wake(ticket: Ticket): void {
+  readonly #wake = (ticket: Ticket): void => {
     if (this.#woken.has(ticket)) return;
     this.#woken.set(ticket, 0);
     this.#onWake(ticket);
-  }
+  };
 }

@@ -8,6 +8,8 @@ export interface Wait {
   readonly keys: readonly string[];
   /** Waiters on one key with the same interest compete: if the first finds nothing, neither would the others. */
   readonly interest: string;
+  /** The most elements that it takes from a key; 1 when left out. */
+  readonly count?: number;
   /** 0: for ever. */
   readonly timeout_ms: number;
   /** It may find something after so long, although no key has changed. */
@@ -15,6 +17,18 @@ export interface Wait {
   /** Replace the command's last arguments in later attempts: what `$` meant when XREAD arrived. No spaces. */
   readonly lastArguments?: readonly string[];
 }
+
+export interface Ticket {
+  /** The life of the owner's process, a colon and a number. */
+  readonly id: string;
+  /** The node that the client is connected to. */
+  readonly owner: NodeId;
+  readonly slot: number;
+  readonly wait: Wait;
+}
+
+/** By key, the elements that a served command has left for the waiters behind it. Undefined: some, which cannot be counted cheaply. */
+export type LeftOver = Map<string, number | undefined>;
 
 export interface WaitNotice {
   /** The node that holds the ticket. */

@@ -3,7 +3,9 @@
  * transactions and scripts ignore. The waiting itself is in blocking/.
  */
 import { formatNotice } from '../blocking/wait.ts';
-import { openList, openSortedSet } from '../collections/open.ts';
+import type { RedisList } from '../collections/list.ts';
+import { findList, openList, openSortedSet } from '../collections/open.ts';
+import type { RedisSortedSet } from '../collections/sorted-set.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { TYPE_NAMES, ValueType } from '../keys/value.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -26,11 +28,16 @@ export const blockStep = {
     const { request, reply, slot } = context;
     const { blocking } = context.effects.audience;
     const id = request.string(2);
-    context.hasWaited = request.string(3) === 'again';
+    const held = blocking.queues.holdBack(id);
+    if (held !== undefined) {
+      reply.status(formatNotice(blocking.self, held.wait));
+      return;
+    }
+    if (request.string(3) === 'again') context.leftOver = new Map();
     try {
       context.runInner(request.tail(4));
     } finally {
-      if (context.wait === undefined) blocking.queues.leave(id);
+      if (context.wait === undefined) blocking.queues.leave(id, context.leftOver);
     }
     const { wait } = context;
     if (wait === undefined) return;
@@ -39,6 +46,12 @@ export const blockStep = {
     reply.status(formatNotice(blocking.self, wait));
   },
 } as const satisfies CommandSpec;
+
+/** Notes what a pop of `count` elements is about to leave. */
+function toPop<C extends RedisList | RedisSortedSet>(context: CommandContext, collection: C, count = 1): C {
+  context.leftOver?.set(collection.key, Math.max(0, collection.count - count));
+  return collection;
+}
 
 function timeoutAt(context: CommandContext, index: number): number {
   const seconds = parseFloatText(context.request.string(index));
@@ -55,10 +68,11 @@ function firstReady(
   keys: readonly string[],
   type: ValueType,
   timeoutIndex: number,
+  count = 1,
 ): string | undefined {
   const timeout_ms = timeoutAt(context, timeoutIndex);
   const ready = keys.find((key) => context.findAwaited(key, type) !== undefined);
-  if (ready === undefined) context.wait = { keys, interest: TYPE_NAMES[type], timeout_ms };
+  if (ready === undefined) context.wait = { keys, interest: TYPE_NAMES[type], count, timeout_ms };
   return ready;
 }
 
@@ -76,7 +90,7 @@ function popList(context: CommandContext, left: boolean): void {
     reply.nullArray();
     return;
   }
-  const list = openList(context, slot, key);
+  const list = toPop(context, openList(context, slot, key));
   reply.array(2);
   reply.text(key);
   reply.text(list.pop(left));
@@ -90,7 +104,8 @@ function popSortedSet(context: CommandContext, fromEnd: boolean): void {
     reply.nullArray();
     return;
   }
-  for (const { member, score } of popMembers(context, openSortedSet(context, slot, key), 1, fromEnd)) {
+  const set = toPop(context, openSortedSet(context, slot, key));
+  for (const { member, score } of popMembers(context, set, 1, fromEnd)) {
     reply.array(3);
     reply.text(key);
     reply.text(member);
@@ -100,8 +115,12 @@ function popSortedSet(context: CommandContext, fromEnd: boolean): void {
 
 function move(context: CommandContext, fromLeft: boolean, toLeft: boolean): void {
   const source = firstReady(context, [context.key(1)], ValueType.list, context.request.count - 1);
-  if (source === undefined) context.reply.null();
-  else moveElement(context, fromLeft, toLeft);
+  if (source === undefined) {
+    context.reply.null();
+    return;
+  }
+  moveElement(context, fromLeft, toLeft);
+  context.leftOver?.set(source, findList(context, context.slot, source)?.count ?? 0);
 }
 
 const always = (): boolean => true;
@@ -173,14 +192,14 @@ export const blmpop = {
   run(context: CommandContext): void {
     const { reply, slot } = context;
     const { keys, first, count } = parseMultiPop(context, 'LEFT', 'RIGHT', 2);
-    const key = firstReady(context, keys, ValueType.list, 1);
+    const key = firstReady(context, keys, ValueType.list, 1, count);
     if (key === undefined) {
       reply.nullArray();
       return;
     }
     reply.array(2);
     reply.text(key);
-    popElements(context, openList(context, slot, key), count, first);
+    popElements(context, toPop(context, openList(context, slot, key), count), count, first);
   },
 } as const satisfies CommandSpec;
 
@@ -205,8 +224,12 @@ export const bzmpop = {
   summary: 'ZMPOP that waits for a member.',
   run(context: CommandContext): void {
     const { keys, first, count } = parseMultiPop(context, 'MIN', 'MAX', 2);
-    const key = firstReady(context, keys, ValueType.sortedSet, 1);
-    if (key === undefined) context.reply.nullArray();
-    else writePopped(context, key, popMembers(context, openSortedSet(context, context.slot, key), count, !first));
+    const key = firstReady(context, keys, ValueType.sortedSet, 1, count);
+    if (key === undefined) {
+      context.reply.nullArray();
+      return;
+    }
+    const set = toPop(context, openSortedSet(context, context.slot, key), count);
+    writePopped(context, key, popMembers(context, set, count, !first));
   },
 } as const satisfies CommandSpec;

@@ -249,6 +249,14 @@ function deliverAgain(context: CommandContext, group: ConsumerGroup, read: Read,
   return entries;
 }
 
+/** Undefined where the group's counters do not tell. ENTRIESREAD may have set them to anything. */
+function undelivered(group: ConsumerGroup): number | undefined {
+  const { stream } = group;
+  if (group.lastId >= stream.lastId) return 0;
+  const lag = Number(group.lag ?? 0n);
+  return lag > 0 && lag <= stream.length ? lag : undefined;
+}
+
 /** As in Redis, the greatest id stands for `>`. */
 function groupPosition(text: string): StreamId {
   if (text === '$' || text === '+') {
@@ -270,7 +278,7 @@ export const xreadgroup = {
   note: "A call that finds nothing resets the consumer's idle time at most once a second. CLAIM reads all pending entries of the group.",
   run(context: CommandContext): void {
     const read = parseRead(context, '>');
-    const { keys, ids, group: name, timeout_ms, idle_ms_min } = read;
+    const { keys, ids, count, group: name, timeout_ms, idle_ms_min } = read;
     if (name === undefined) throw replyError('ERR Missing GROUP option for XREADGROUP');
     // A key may be named twice, and must be opened once.
     const groups = new Map<string, ConsumerGroup>();
@@ -287,14 +295,15 @@ export const xreadgroup = {
       else if (idle_ms_min === undefined) entries = deliverNew(context, group, read);
       else entries = claimAndDeliver(context, group, read, idle_ms_min);
       if (entries.length > 0 || after !== ID_MAX) found.push([key, held(gathering, entries)]);
+      context.leftOver?.set(key, undelivered(group));
     }
     writeFound(context, found);
     if (found.length > 0 || timeout_ms === undefined) return;
-    if (idle_ms_min === undefined) context.wait = { keys, interest: `group ${name}`, timeout_ms };
+    if (idle_ms_min === undefined) context.wait = { keys, interest: `group ${name}`, count, timeout_ms };
     else {
       // What another consumer gets from now on is due after `idle_ms_min`.
       const retry_ms = Math.min(read.due_ms, Math.max(idle_ms_min, CLAIM_LOOK_MS_MIN));
-      context.wait = { keys, interest: `claim ${name}`, timeout_ms, retry_ms };
+      context.wait = { keys, interest: `claim ${name}`, count, timeout_ms, retry_ms };
     }
   },
 } as const satisfies CommandSpec;

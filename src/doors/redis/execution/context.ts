@@ -2,7 +2,7 @@
 
 import type { Prng } from '../../../base/prng.ts';
 import type { ClusterVersion } from '../../../cluster/cluster-version.ts';
-import type { Wait } from '../blocking/wait.ts';
+import type { LeftOver, Wait } from '../blocking/wait.ts';
 import type { CollectionLimits } from '../collections/limits.ts';
 import type { MemoryMeter } from '../eviction/memory-meter.ts';
 import { isDatabaseSlot } from '../keys/databases.ts';
@@ -94,8 +94,8 @@ export class CommandContext {
   isPinned = false;
   /** Set by a blocking command that has found nothing. */
   wait: Wait | undefined;
-  /** This is not the first attempt of a blocking command. */
-  hasWaited = false;
+  /** Set if this is not the first attempt of a blocking command. One that is served fills it. */
+  leftOver: LeftOver | undefined;
   /** `maxmemory` was exhausted when the operation began. */
   isOutOfMemory = false;
   /** Only removals may write. */
@@ -179,7 +179,7 @@ export class CommandContext {
 
   /** As `Keyspace.findType`, except that a client which waits already goes on waiting while the key has another type. */
   findAwaited(key: string, type: ValueType): Buffer | undefined {
-    if (!this.hasWaited) return this.keyspace.findType(this.slot, key, type);
+    if (this.leftOver === undefined) return this.keyspace.findType(this.slot, key, type);
     const value = this.keyspace.find(this.slot, key);
     return value !== undefined && typeOf(value) === type ? value : undefined;
   }

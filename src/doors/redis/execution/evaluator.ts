@@ -169,7 +169,7 @@ export class Evaluator {
     context.resultHolder = operation.resultHolder;
     context.user = null;
     context.wait = undefined;
-    context.hasWaited = false;
+    context.leftOver = undefined;
     context.wantedSlot = -1;
     context.isPinned = false;
     context.effects.begin(transaction.now_ms);

@@ -484,9 +484,18 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     else if (this.mark !== UNMARKED) this.handBack();
     else {
       this.term = this.#executor.topology.tabletOf(this.slot)?.term ?? 0;
-      if (this.lane === undefined) this.#executor.forwarder.send(node, [this], ALONE);
+      if (this.lane === undefined) this.sendWithoutLane(node);
       else if (!this.lane.place(this, node)) this.handBack();
     }
+  }
+
+  protected sendWithoutLane(node: NodeId): void {
+    this.forward(node, [this]);
+  }
+
+  /** Sends a run of operations without a lane, which begins with this one. */
+  forward(node: NodeId, run: readonly CommandOperation[]): void {
+    this.#executor.forwarder.send(node, run, ALONE);
   }
 
   answered(ending: number, bytes: Buffer): boolean {
