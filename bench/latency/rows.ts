@@ -1,5 +1,6 @@
 /** The rows of `npm run bench -- latency`. */
 
+import { BLOCKED_WORKERS } from './blocked-workers.ts';
 import { BURST } from './burst.ts';
 import { CONNECTIONS } from './connections.ts';
 import { CQL_QUEUE } from './cql-queue.ts';
@@ -20,4 +21,5 @@ export const ROWS: readonly LatencyRow[] = [
   WARM_UP,
   IDLE,
   CONNECTIONS,
+  BLOCKED_WORKERS,
 ];
