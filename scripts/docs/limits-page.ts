@@ -95,6 +95,7 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['a value', '512 MiB (`proto-max-bulk-len`)', '`invalid bulk length`, and the connection is closed.'],
     ['an element, field or member', `as a value, but at most ${bytes(ELEMENT_BYTES_MAX)}`],
     ['a request', '513 MiB'],
+    ["a leader's memory for blocked clients of other nodes", ofBudget('waitTickets'), 'A further wait gets `OOM`.'],
     [
       'memory for the arguments of a command',
       `${bytes(REQUEST_HEAP_BYTES_MAX)}, at ${bytes(ARGUMENT_HEAP_BYTES)} each`,

@@ -62,6 +62,8 @@ const PORTIONS = {
   sessionState: { part: 1 / 32, of: 'clients' },
   /** The names that clients of all nodes subscribe to, of which each node has a copy. */
   subscriptions: { part: 1 / 8, of: 'clients' },
+  /** What a leader keeps for the blocked Redis clients of other nodes. */
+  waitTickets: { part: 1 / 16, of: 'clients' },
   /** One argument of a Redis command. */
   argument: { part: 1 / 16, of: 'clients' },
   /** The unfinished writes to one tablet. */

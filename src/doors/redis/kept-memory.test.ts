@@ -12,6 +12,7 @@ import {
   spreadOut,
 } from '../common/retained.test-support.ts';
 import { AclLog } from './acl/acl-log.ts';
+import { WaitQueues } from './blocking/wait-queues.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
 import { ScanBookmarks } from './keys/scan-bookmarks.ts';
 import { prefixLimit } from './notifications/prefixes.ts';
@@ -229,5 +230,56 @@ describe('what connections keep', () => {
         if (blocked) await client.call('CLIENT', 'UNBLOCK', id);
       await Promise.all(clients.map((each) => each.next()));
     });
+  });
+});
+
+describe('what a leader keeps for the blocked clients of another node', () => {
+  let queues: WaitQueues;
+  let cluster: TestDoors;
+
+  beforeEach(async () => {
+    cluster = await startDoors(2, 1, { deadline_ms: 30_000 });
+    const enter = vi.spyOn(WaitQueues.prototype, 'enter');
+    await (await cluster.single(1)).line('BLPOP q 0.001');
+    queues = enter.mock.contexts[0] as WaitQueues;
+    enter.mockRestore();
+  });
+
+  afterEach(() => cluster.stop());
+
+  test.each([
+    ['a key of their own', (index: number) => ['BLPOP', `jobs${index}`, 0]],
+    ['20 keys of their own', (index: number) => ['BLPOP', ...names(20, `jobs${index}`), 0]],
+    ['the same 20 keys', () => ['BLPOP', ...names(20, 'jobs'), 0]],
+    ['a long key', (index: number) => ['BZPOPMIN', `${index}`.padEnd(3_000), 0]],
+    ['20 streams', () => ['XREAD', 'BLOCK', 0, 'STREAMS', ...names(20, 'events'), ...Array(20).fill('$')]],
+  ])('is counted, and holds no chunk of a link: %s', async (_name, commandOf) => {
+    const observer = await cluster.single(2);
+    await spreadOut(400, async (index) => (await cluster.single(2)).write(encode(commandOf(index))));
+    await vi.waitUntil(async () => (await observer.raw('INFO', 'clients')).includes('blocked_clients:400'), 30_000);
+    // The clients go on waiting, so only the leader's part is freed.
+    cluster.cluster.router(1).call = () => undefined;
+    await expectCounted(
+      () => queues.foreignBytes,
+      () => queues.evict(() => true),
+    );
+    expect(queues.foreignBytes).toBe(0);
+  });
+
+  test('is limited', async () => {
+    queues.foreignBytes_max = 5_000;
+    const [own, foreign] = [await cluster.single(1), await cluster.single(2)];
+    const keys = names(20, 'jobs');
+    expect(await foreign.call('BLPOP', ...keys, 0.01)).toMatch(/^-OOM .* blocked clients of other nodes/);
+    expect(await foreign.call('BLPOP', 'q', 0.01)).toBeNull();
+    expect(await own.call('BLPOP', ...keys, 0.01)).toBeNull();
+    await own.call('RPUSH', keys[0] as string, 'job');
+    expect(await foreign.call('BLPOP', ...keys, 0)).toEqual([keys[0], 'job']);
+  });
+
+  test('goes when that node has restarted', () => {
+    for (const id of ['first:1', 'first:2', 'second:1'])
+      queues.enter({ id, owner: 3, isForeign: true, slot: 0, wait: { keys: [id], interest: 'list', timeout_ms: 0 } });
+    expect(queues.keyCount).toBe(1);
   });
 });

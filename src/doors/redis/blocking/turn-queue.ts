@@ -26,6 +26,8 @@ interface Round {
 
 export class TurnQueue {
   readonly tickets = new Set<Ticket>();
+  /** What it counts among the memory for other nodes' tickets, if one of those has begun it. */
+  foreignBytes = 0;
   /** The elements that the last attempt has left. It is only a hint: a wrong one costs attempts or round trips. */
   #supply = 0;
   #round: Round | undefined;

@@ -9,6 +9,7 @@
  * 4. A ticket that comes out of turn is woken again when the one that it has to follow has come or left. That one has arrived earlier
  *    and is woken, so the wait ends.
  */
+import { share_bytes } from '../../../base/memory-shares.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { TurnQueue } from './turn-queue.ts';
 import { type LeftOver, READERS, type Ticket } from './wait.ts';
@@ -16,7 +17,17 @@ import { type LeftOver, READERS, type Ticket } from './wait.ts';
 /** The queues of one key, by interest. */
 type KeyQueues = Map<string, TurnQueue>;
 
+/** Beside their texts. kept-memory.test.ts compares these with what is retained. */
+const TICKET_BYTES = 300;
+const KEY_BYTES = 30;
+const QUEUE_BYTES = 460;
+
 export class WaitQueues {
+  /** For the tickets of other nodes' clients. */
+  foreignBytes_max = share_bytes('waitTickets');
+  #foreignBytes = 0;
+  /** By node, the life of the process whose ticket came last. */
+  readonly #lives = new Map<NodeId, string>();
   readonly #tickets = new Map<string, Ticket>();
   readonly #slots = new Map<number, Map<string, KeyQueues>>();
   /** Tickets whose owners have not come back yet, with the ticks that have passed. */
@@ -32,6 +43,10 @@ export class WaitQueues {
 
   get hasWoken(): boolean {
     return this.#woken.size > 0;
+  }
+
+  get foreignBytes(): number {
+    return this.#foreignBytes;
   }
 
   get keyCount(): number {
@@ -67,24 +82,41 @@ export class WaitQueues {
     return isCalled ? undefined : other;
   }
 
-  /** The command has found nothing. */
-  enter(ticket: Ticket): void {
+  /** The command has found nothing. False: there is no room for its ticket. */
+  enter(ticket: Ticket): boolean {
     const known = this.#tickets.get(ticket.id);
     if (known !== undefined) {
       for (const key of known.wait.keys) this.#queueOf(known, key).foundEmpty();
       this.#settle(known);
-      return;
+      return true;
     }
+    if (ticket.isForeign && !this.#makeRoom(ticket)) return false;
     this.#tickets.set(ticket.id, ticket);
+    this.#foreignBytes += foreignBytesOf(ticket);
     const keys = this.#slots.get(ticket.slot) ?? new Map<string, KeyQueues>();
     this.#slots.set(ticket.slot, keys);
     const { interest } = ticket.wait;
     for (const key of ticket.wait.keys) {
       const queues: KeyQueues = keys.get(key) ?? new Map();
       const queue = queues.get(interest) ?? new TurnQueue();
+      if (queue.tickets.size === 0 && ticket.isForeign) {
+        queue.foreignBytes = QUEUE_BYTES;
+        this.#foreignBytes += QUEUE_BYTES;
+      }
       keys.set(key, queues.set(interest, queue));
       queue.add(ticket);
     }
+    return true;
+  }
+
+  #makeRoom(ticket: Ticket): boolean {
+    const life = lifeOf(ticket);
+    // A node that restarts quickly is never seen dead, and cancels nothing.
+    if ((this.#lives.get(ticket.owner) ?? life) !== life)
+      this.evict((other) => other.owner === ticket.owner && lifeOf(other) !== life);
+    this.#lives.set(ticket.owner, life);
+    const bytes_max = foreignBytesOf(ticket) + ticket.wait.keys.length * QUEUE_BYTES;
+    return this.#foreignBytes + bytes_max <= this.foreignBytes_max;
   }
 
   /** The command was served, has failed or was given up. */
@@ -92,6 +124,7 @@ export class WaitQueues {
     const ticket = this.#tickets.get(id);
     if (ticket === undefined) return;
     this.#tickets.delete(id);
+    this.#foreignBytes -= foreignBytesOf(ticket);
     const { interest } = ticket.wait;
     const passesTurn = this.#woken.has(ticket) && interest !== READERS;
     const keys = this.#slots.get(ticket.slot) as Map<string, KeyQueues>;
@@ -103,7 +136,9 @@ export class WaitQueues {
       queue.delete(ticket);
       // Even if nothing is left: the operation may still be refused, and its elements stay.
       if (passesTurn) queue.call(this.#wake);
-      if (queue.tickets.size === 0) queues.delete(interest);
+      if (queue.tickets.size > 0) continue;
+      this.#foreignBytes -= queue.foreignBytes;
+      queues.delete(interest);
       if (queues.size === 0) keys.delete(key);
     }
     if (keys.size === 0) this.#slots.delete(ticket.slot);
@@ -163,4 +198,17 @@ export class WaitQueues {
     this.#woken.set(ticket, 0);
     this.#onWake(ticket);
   };
+}
+
+/** Without the queues that it begins. */
+function foreignBytesOf({ isForeign, wait: { keys, interest, lastArguments = [] } }: Ticket): number {
+  if (!isForeign) return 0;
+  return [...keys, ...lastArguments].reduce(
+    (sum, text) => sum + KEY_BYTES + text.length,
+    TICKET_BYTES + interest.length,
+  );
+}
+
+function lifeOf({ id }: Ticket): string {
+  return id.slice(0, id.lastIndexOf(':'));
 }

@@ -23,6 +23,8 @@ export interface Ticket {
   readonly id: string;
   /** The node that the client is connected to. */
   readonly owner: NodeId;
+  /** The owner is not the leader, so no connection here counts the ticket's memory. */
+  readonly isForeign: boolean;
   readonly slot: number;
   readonly wait: Wait;
 }

@@ -41,7 +41,9 @@ export const blockStep = {
     }
     const { wait } = context;
     if (wait === undefined) return;
-    blocking.queues.enter({ id, owner: Number(request.string(1)), slot, wait });
+    const owner = Number(request.string(1));
+    const isQueued = blocking.queues.enter({ id, owner, isForeign: owner !== blocking.self, slot, wait });
+    if (!isQueued) throw replyError(ErrorText.tooManyWaits);
     reply.begin(reply.resp3);
     reply.status(formatNotice(blocking.self, wait));
   },

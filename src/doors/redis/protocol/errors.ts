@@ -99,6 +99,8 @@ export const ErrorText = {
   oneDatabase: 'ERR a transaction or script stays in one database',
   swapped: 'TRYAGAIN databases were swapped while the command was on its way; nothing was executed',
   outOfMemory: "OOM command not allowed when used memory > 'maxmemory'.",
+  tooManyWaits:
+    'OOM the node that leads the key has no memory for more blocked clients of other nodes: wait on fewer keys, use the cluster port, or give the node more memory',
   noSuchDatabase: 'ERR DB index is out of range',
 } as const;
 
