@@ -24,8 +24,8 @@ const Block = { words: 16, tag: 0, direction: 4, descriptor: 5, addressLow: 6, a
 const Completion = { words: 8, tag: 0, result: 4 } as const;
 const Readiness = { words: 3, events: 0, descriptor: 1 } as const;
 
-const CLOEXEC = 0x8_0000;
-const NONBLOCK = 0x800;
+export const CLOEXEC = 0x8_0000;
+export const NONBLOCK = 0x800;
 const [AF_UNIX, SOCK_STREAM] = [1, 1];
 const [EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLLIN] = [1, 2, 1];
 

@@ -1,15 +1,18 @@
 /**
  * What the links need of Node's sockets and Node does not publish: a socket's descriptor, a reused read buffer for sockets that were
- * accepted, and a way to watch a descriptor. This is the one file that reaches for them.
+ * accepted, a way to watch a descriptor, and a way to give a server a connection. This is the one file that reaches for them.
  */
-import { Socket, type SocketConstructorOpts } from 'node:net';
+import { closeSync } from 'node:fs';
+import { type Server, Socket, type SocketConstructorOpts } from 'node:net';
 import { Duplex } from 'node:stream';
 
 interface Handle {
   readonly constructor: new (type: number) => Handle;
   readonly fd: number;
   onread: () => void;
+  onconnection: (status: number, accepted?: Handle) => void;
   open(descriptor: number): number;
+  close(): void;
   useUserBuffer(buffer: Buffer): void;
   readStart(): number;
   readStop(): number;
@@ -57,7 +60,32 @@ export function watchDescriptor(descriptor: number, sample: Socket, onReadable: 
   return watch;
 }
 
-function handleOf(socket: Socket): Handle | null | undefined {
+/**
+ * Calls `onAccepted` whenever the server, which listens, has accepted a connection and told its listeners. `admit` takes the descriptor of a
+ * further one, which the server then sets up, counts and announces as its own.
+ */
+export function afterEachAccept(
+  server: Server,
+  onAccepted: (listener: number, admit: (descriptor: number) => void) => void,
+): void {
+  const handle = handleOf(server);
+  if (typeof handle?.onconnection !== 'function') return;
+  const announce = handle.onconnection.bind(handle);
+  const admit = (descriptor: number): void => {
+    const accepted = new handle.constructor(0);
+    if (accepted.open(descriptor) === 0) announce(0, accepted);
+    else {
+      accepted.close();
+      closeSync(descriptor);
+    }
+  };
+  handle.onconnection = (status, accepted) => {
+    announce(status, accepted);
+    if (status === 0) onAccepted(handle.fd, admit);
+  };
+}
+
+function handleOf(socket: Socket | Server): Handle | null | undefined {
   return (socket as { _handle?: Handle | null })._handle;
 }
 

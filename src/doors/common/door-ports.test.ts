@@ -1,16 +1,24 @@
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { connect } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect as connectSecurely } from 'node:tls';
-import { expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { CONNECTIONS_PER_TURN_MAX } from '../../base/link/accepting.ts';
+import { BACKENDS, closed, closedWithTest, useBackend } from '../../base/link/ends.test-support.ts';
+import { linkOf } from '../../base/link/links.ts';
+import { MAY_HAVE_SOCKET_CALLS } from '../../base/link/socket-calls.ts';
 import { silentLogger } from '../../base/log.ts';
+import { parseNetwork } from '../../base/networks.ts';
+import { proxyGate } from '../../node/proxy-gate.ts';
 import { RealClock } from '../../node/system/real-clock.ts';
 import { CertificateFiles } from '../../node/tls/certificate-files.ts';
 import { doorServerFactory } from '../../node/tls/door-server.ts';
 import { makeCertificates } from '../../node/tls/make-certificates.ts';
-import { DoorPorts } from './door-ports.ts';
+import { ConnectionBudget } from './connection-budget.ts';
+import { DoorPorts, type ListenOptions, turnAway } from './door-ports.ts';
 
 const newPorts = (): DoorPorts => new DoorPorts({ clock: new RealClock(), logger: silentLogger, host: '127.0.0.1' });
 
@@ -65,4 +73,83 @@ test.runIf(process.platform === 'linux').each(['TCP', 'TLS'])('a silent client i
   });
   await once(client, 'data');
   await expect.poll(() => keepaliveOf(place.port), { timeout: 5_000 }).toBeCloseTo(300, -2);
+});
+
+describe.runIf(MAY_HAVE_SOCKET_CALLS)('of 100 clients that arrive at once', () => {
+  const host = '127.0.0.1';
+  const CLIENTS = 100;
+
+  /** `dial` makes a client, which sends something. Returns how many the door has heard in each turn in which it has heard any. */
+  async function heardPerTurn(options: Partial<ListenOptions>, dial: (port: number) => Socket): Promise<number[]> {
+    const ports = new DoorPorts({ clock: new RealClock(), logger: silentLogger, host, ...options });
+    onTestFinished(() => ports.close());
+    let heard = 0;
+    await ports.listen('cql', 0, (socket) => {
+      linkOf(closedWithTest(socket));
+      socket.once('data', () => (heard += 1));
+    });
+    for (let count = 0; count < CLIENTS; count += 1) closedWithTest(dial(ports.open.cql ?? 0));
+    const counts: number[] = [];
+    for (let total = 0; total < CLIENTS; total += heard, heard = 0) {
+      await nextTurn();
+      if (heard > 0) counts.push(heard);
+    }
+    return counts;
+  }
+
+  function plainClient(port: number): Socket {
+    const socket = connect(port, host);
+    socket.write('hello');
+    return socket;
+  }
+
+  test.each(BACKENDS)('32 are heard in a turn, by the %s link', async (backend) => {
+    useBackend(backend);
+    const counts = await heardPerTurn({}, plainClient);
+    expect(counts.length).toBeLessThanOrEqual(8);
+    expect(Math.max(...counts)).toBeLessThanOrEqual(2 * CONNECTIONS_PER_TURN_MAX);
+  });
+
+  test.each(BACKENDS)('many pass a PROXY header and TLS in a turn, by the %s link', async (backend) => {
+    useBackend(backend);
+    const folder = mkdtempSync(join(tmpdir(), 'folkmoot-ports-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    await makeCertificates({ folder, hosts: [host], days: 1 });
+    const files = new CertificateFiles(join(folder, host), silentLogger);
+    const gate = proxyGate({ networks: [parseNetwork(`${host}/32`)], refused: () => expect.unreachable() }, 'cql');
+    const counts = await heardPerTurn({ createServer: doorServerFactory(files, true, null, gate) }, (port) => {
+      const socket = connect({ port, host, noDelay: true });
+      socket.write('PROXY TCP4 192.0.2.1 192.0.2.2 1000 2000\r\n', () =>
+        closedWithTest(connectSecurely({ socket, rejectUnauthorized: false })).write('hello'),
+      );
+      return socket;
+    });
+    expect(counts.length).toBeLessThanOrEqual(16);
+  });
+
+  test('each one beyond the limit of open files is told so', async () => {
+    const budget = new ConnectionBudget(5, silentLogger);
+    const ports = new DoorPorts({ clock: new RealClock(), logger: silentLogger, host, budget });
+    onTestFinished(() => ports.close());
+    await ports.listen('cql', 0, (socket) => {
+      // Later, as after a TLS handshake.
+      if (ports.isOutOfFiles) setImmediate(turnAway, socket, 'full');
+      else closedWithTest(socket).write('welcome');
+    });
+    const clients = Array.from({ length: CLIENTS }, () => closedWithTest(connect(ports.open.cql ?? 0, host)));
+    const words = await Promise.all(clients.map((client) => Promise.race([once(client, 'data'), once(client, 'end')])));
+    expect(words.map(String).filter((word) => word === 'full')).toHaveLength(CLIENTS - 5);
+  });
+
+  test('none is accepted after the port is closed', async () => {
+    const ports = newPorts();
+    let accepted = 0;
+    await ports.listen('cql', 0, (socket) => {
+      socket.destroy();
+      if (++accepted === 3) void ports.close();
+    });
+    const clients = Array.from({ length: CLIENTS }, () => closedWithTest(connect(ports.open.cql ?? 0, host)));
+    await Promise.all(clients.map(closed));
+    expect(accepted).toBe(3);
+  });
 });

@@ -8,6 +8,7 @@ import {
 } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
 import { listenError } from '../../base/errors.ts';
+import { acceptManyPerTurn } from '../../base/link/accepting.ts';
 import type { Logger } from '../../base/log.ts';
 import { ALL_PORTS, type NodePorts, type PortName } from '../../base/ports.ts';
 import { ClientMemory } from './client-memory.ts';
@@ -78,8 +79,12 @@ export class DoorPorts {
     const { createServer = createPlainServer, host, logger, handed } = this.#options;
     const server = createServer(this.#socketOptions, accept);
     server.on('connection', (socket) => this.#options.budget?.charge(socket));
+    const hasRoom = (): boolean => !this.isOutOfFiles;
     if (handed?.has(name)) {
-      const stop = handed.open(name, (socket) => server.emit('connection', this.#configured(socket)));
+      const stop = handed.open(name, {
+        accept: (socket) => server.emit('connection', this.#configured(socket)),
+        hasRoom,
+      });
       const close = (done?: () => void): void => {
         stop();
         done?.();
@@ -97,6 +102,7 @@ export class DoorPorts {
       void this.close();
       throw listenError(error, host, port, ALL_PORTS[name].option);
     }
+    acceptManyPerTurn(server, hasRoom);
     server.on('error', (error) => logger.error({ error: error.message }, `${name} port failed`));
     const bound = (server.address() as AddressInfo | null)?.port ?? port;
     this.#servers.set(name, { port: bound, isOpen: true, close: (done) => server.close(done) });

@@ -30,11 +30,19 @@ export interface Answers {
 }
 export type Topic = keyof Answers;
 
+/** With the first socket of a batch; or without, to ask again for the batch's confirmation. */
+export interface ConnectionOrder {
+  readonly type: 'connection';
+  readonly port: SharedPort;
+  readonly serial: number;
+  /** The other sockets of the batch wait in the socket channel. */
+  readonly hasMore: boolean;
+}
+
 export type SupervisorOrder =
   | ParentOrder
   | { readonly type: 'log-level'; readonly level: LogLevel }
-  /** With the socket; or without, to ask again for its confirmation. */
-  | { readonly type: 'connection'; readonly port: SharedPort; readonly serial: number }
+  | ConnectionOrder
   | { readonly type: 'question'; readonly id: number; readonly topic: Topic }
   | { readonly type: 'pong' }
   /** To the first process, for its `ask-siblings`. */

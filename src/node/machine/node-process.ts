@@ -2,11 +2,12 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { FolkmootError } from '../../base/errors.ts';
+import { MAY_HAVE_SOCKET_CALLS } from '../../base/link/socket-calls.ts';
 import { COMMAND } from '../../base/package.ts';
-import type { SharedPort } from '../../base/process-ports.ts';
 import type { ExitStatus } from '../launch/child-node.ts';
-import type { Answers, Assignment, ProcessReport, SupervisorOrder, Topic } from './messages.ts';
+import type { Answers, Assignment, ConnectionOrder, ProcessReport, SupervisorOrder, Topic } from './messages.ts';
 import type { Taker } from './shared-ports.ts';
+import { type Accepted, SOCKET_CHANNEL, sendSocket } from './socket-channel.ts';
 
 export class NodeProcess implements Taker {
   readonly number: number;
@@ -18,6 +19,7 @@ export class NodeProcess implements Taker {
   /** What it has given as the reason for its end. */
   failure: FolkmootError | undefined;
   readonly #child: ChildProcess;
+  readonly #socketChannel: Socket | undefined;
   readonly #questions = new Map<number, (answer: Answers[Topic] | null) => void>();
   #lastQuestion = 0;
 
@@ -28,9 +30,11 @@ export class NodeProcess implements Taker {
     const input = this.number === 1 ? 'inherit' : 'ignore';
     const child = fork(COMMAND, ['start', '--supervised', `--process-number=${this.number}`], {
       env,
-      stdio: [input, 'ignore', 'inherit', 'ipc'],
+      stdio: [input, 'ignore', 'inherit', 'ipc', MAY_HAVE_SOCKET_CALLS ? 'pipe' : 'ignore'],
     });
     this.#child = child;
+    // A process that could not be started for lack of descriptors has no `stdio`.
+    this.#socketChannel = (child.stdio?.[SOCKET_CHANNEL] as Socket | null | undefined)?.on('error', ignoreEnded);
     child.on('message', (report: ProcessReport) => {
       this.#note(report);
       onReport(report);
@@ -59,8 +63,11 @@ export class NodeProcess implements Taker {
     this.#send(order);
   }
 
-  hand(port: SharedPort, serial: number, socket?: Socket): void {
-    const order: SupervisorOrder = { type: 'connection', port, serial };
+  sendAhead(accepted: Accepted): boolean {
+    return this.#socketChannel !== undefined && sendSocket(this.#socketChannel, accepted);
+  }
+
+  hand(order: ConnectionOrder, socket?: Socket): void {
     if (this.#child.connected) this.#child.send(order, socket, { keepOpen: true }, ignoreEnded);
   }
 

@@ -11,7 +11,8 @@ test('a socket that never reaches its process is closed, and the process gets th
   let handed = 0;
   const withoutDescriptors: Taker = {
     isReady: true,
-    hand(_port, serial, socket) {
+    sendAhead: () => false,
+    hand({ serial }, socket) {
       if (socket === undefined) setImmediate(() => shared.confirm(withoutDescriptors, serial));
       else handed += 1;
     },
@@ -28,7 +29,7 @@ test('a socket that never reaches its process is closed, and the process gets th
 test('a port refuses clients until a process takes them, and once none does', async () => {
   const [{ host, ports }] = (await freeAddresses(1)) as [NodeAddress];
   const shared = new SharedPorts({ host, ports }, silentLogger, () => expect.unreachable());
-  const taker: Taker = { isReady: false, hand: (_port, _serial, socket) => socket?.end('hello') };
+  const taker: Taker = { isReady: false, sendAhead: () => false, hand: (_order, socket) => socket?.end('hello') };
   const knock = (): Promise<string> => once(connect(ports.cql, host), 'data').then(String, ({ code }) => code);
   shared.setOpen(taker, 'redisSingle', true);
   expect(await knock()).toBe('ECONNREFUSED');
@@ -43,7 +44,7 @@ test('a port that another program has is named', async () => {
   const other = createServer();
   await once(other.listen(ports.cql, host), 'listening');
   const failure = Promise.withResolvers<Error>();
-  const taker: Taker = { isReady: true, hand: () => undefined };
+  const taker: Taker = { isReady: true, sendAhead: () => false, hand: () => undefined };
   const shared = new SharedPorts({ host, ports }, silentLogger, failure.resolve);
   shared.setOpen(taker, 'cql', true);
   expect((await failure.promise).message).toMatch(`port ${ports.cql}`);

@@ -4,27 +4,33 @@
  *
  * A port is open only while a process takes its connections. A client that is refused knows that nothing was executed, and one that is reset does not.
  *
- * A process gets one socket at a time, and confirms it. Node.js would queue more, but never closes them if the process dies.
+ * A process gets one batch of sockets at a time, and confirms it. Only the first socket goes by Node's IPC, which would queue more, but
+ * sends one in a turn and never closes them if the process dies.
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { assert } from '../../base/assert.ts';
 import { listenError } from '../../base/errors.ts';
+import { acceptManyPerTurn, CONNECTIONS_PER_TURN_MAX } from '../../base/link/accepting.ts';
 import type { Logger } from '../../base/log.ts';
 import { ALL_PORTS, type NodePorts } from '../../base/ports.ts';
 import { SHARED_PORTS, type SharedPort } from '../../base/process-ports.ts';
+import type { ConnectionOrder } from './messages.ts';
+import type { Accepted } from './socket-channel.ts';
 
 const BACKLOG = 1_024;
 /** Beyond this, new connections to a process are closed, as a full backlog would refuse them. */
 const WAITING_MAX = 4_096;
-/** A process that takes longer to confirm a socket is passed over until it does. */
+/** A process that takes longer to confirm a batch is passed over until it does. */
 const STALL_MS = 250;
 
 /** A process, as far as connections concern it. */
 export interface Taker {
   /** A starting process answers that it is loading, so it gets connections only if no other is ready. */
   readonly isReady: boolean;
-  /** The caller keeps its own end of the socket open. The process confirms `serial`, also without a socket. */
-  hand(port: SharedPort, serial: number, socket?: Socket): void;
+  /** Adds a socket to the batch that is handed next. False if it has to wait for a later one. */
+  sendAhead(accepted: Accepted): boolean;
+  /** The caller keeps its own ends of the sockets open. The process confirms the order, also without a socket. */
+  hand(order: ConnectionOrder, socket?: Socket): void;
 }
 
 export interface SharedAddress {
@@ -33,16 +39,11 @@ export interface SharedAddress {
   readonly ports: Pick<NodePorts, SharedPort>;
 }
 
-interface Accepted {
-  readonly port: SharedPort;
-  readonly socket: Socket;
-}
-
 interface Queue {
   readonly taker: Taker;
   readonly openPorts: Set<SharedPort>;
   readonly waiting: Accepted[];
-  unconfirmed: { readonly serial: number; readonly socket: Socket; readonly timer: NodeJS.Timeout } | null;
+  unconfirmed: { readonly serial: number; readonly batch: readonly Accepted[]; readonly timer: NodeJS.Timeout } | null;
   isStalled: boolean;
 }
 
@@ -81,7 +82,7 @@ export class SharedPorts {
     this.#handNext(queue);
   }
 
-  /** The process has ended. It may have read from the socket that it had not confirmed, so no other gets that one. */
+  /** The process has ended. It may have read from the sockets that it had not confirmed, so no other gets those. */
   remove(taker: Taker): void {
     const queue = this.#queues.get(taker);
     if (queue === undefined) return;
@@ -112,7 +113,7 @@ export class SharedPorts {
       if (server.listening) this.#log.error({ error: error.message }, `${port} port failed`);
       else this.#onFailure(listenError(error, host, ports[port], ALL_PORTS[port].option));
     });
-    return server.listen({ host, port: ports[port], backlog: BACKLOG });
+    return server.listen({ host, port: ports[port], backlog: BACKLOG }, () => acceptManyPerTurn(server));
   }
 
   #assign(accepted: Accepted): void {
@@ -137,15 +138,22 @@ export class SharedPorts {
     const next = queue.unconfirmed === null ? queue.waiting.shift() : undefined;
     if (next === undefined) return;
     assert(this.#queues.get(queue.taker) === queue, 'a process that has ended gets no socket');
+    const batch = [next];
+    for (const accepted of queue.waiting.slice(0, CONNECTIONS_PER_TURN_MAX - 1)) {
+      if (!queue.taker.sendAhead(accepted)) break;
+      batch.push(accepted);
+    }
+    queue.waiting.splice(0, batch.length - 1);
     const serial = ++this.#lastSerial;
+    const order: ConnectionOrder = { type: 'connection', port: next.port, serial, hasMore: batch.length > 1 };
     const timer = setInterval(() => {
       // In a process without a free descriptor, Node.js drops the socket together with its message.
-      if (!queue.isStalled) queue.taker.hand(next.port, serial);
+      if (!queue.isStalled) queue.taker.hand(order);
       queue.isStalled = true;
       this.#reassign(queue);
     }, STALL_MS);
-    queue.unconfirmed = { serial, socket: next.socket, timer };
-    queue.taker.hand(next.port, serial, next.socket);
+    queue.unconfirmed = { serial, batch, timer };
+    queue.taker.hand(order, next.socket);
   }
 }
 
@@ -153,10 +161,10 @@ function newQueue(taker: Taker): Queue {
   return { taker, openPorts: new Set(), waiting: [], unconfirmed: null, isStalled: false };
 }
 
-/** Closes only the supervisor's descriptor: the connection lasts while the process has its own. */
+/** Closes only the supervisor's descriptors: a connection lasts while the process has its own. */
 function release(queue: Queue): void {
   clearInterval(queue.unconfirmed?.timer);
-  queue.unconfirmed?.socket.destroy();
+  for (const { socket } of queue.unconfirmed?.batch ?? []) socket.destroy();
   queue.unconfirmed = null;
   queue.isStalled = false;
 }

@@ -1,10 +1,20 @@
 /** A process's end of the IPC channel to its machine's supervisor. */
 import type { Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
 import type { PortName } from '../../base/ports.ts';
 import { SHARED_PORTS, type SharedPort } from '../../base/process-ports.ts';
-import type { HandedPorts } from '../../doors/common/handed-ports.ts';
-import type { Answers, Assignment, ProcessPlace, ProcessReport, SupervisorOrder, Topic } from './messages.ts';
+import type { HandedDoor, HandedPorts } from '../../doors/common/handed-ports.ts';
+import type {
+  Answers,
+  Assignment,
+  ConnectionOrder,
+  ProcessPlace,
+  ProcessReport,
+  SupervisorOrder,
+  Topic,
+} from './messages.ts';
+import { type Accepted, receiveSockets, SOCKET_CHANNEL } from './socket-channel.ts';
 
 const PING_MS = 1_000;
 /** Counted in turns of the timer, so that a machine which was frozen as a whole blames nobody. */
@@ -27,7 +37,7 @@ export function receiveAssignment(): Promise<Assignment> {
 export class SupervisorLink implements HandedPorts {
   /** Set before the node listens, which is when questions begin. */
   answerer: Answerer | undefined;
-  readonly #doors = new Map<PortName, (socket: Socket) => void>();
+  readonly #doors = new Map<PortName, HandedDoor>();
   readonly #questions = new Map<number, (answers: readonly Answers[Topic][] | null) => void>();
   readonly #asked = new Map<Topic, Promise<readonly Answers[Topic][] | null>>();
   #lastQuestion = 0;
@@ -55,10 +65,10 @@ export class SupervisorLink implements HandedPorts {
     return SHARED_PORTS.some((shared) => shared === name);
   }
 
-  open(name: PortName, accept: (socket: Socket) => void): () => void {
+  open(name: PortName, door: HandedDoor): () => void {
     assert(this.has(name) && !this.#doors.has(name), 'a shared port has one door');
     const port = name;
-    this.#doors.set(port, accept);
+    this.#doors.set(port, door);
     void this.tell({ type: 'port', port, isOpen: true });
     return () => {
       if (this.#doors.delete(port)) void this.tell({ type: 'port', port, isOpen: false });
@@ -84,14 +94,25 @@ export class SupervisorLink implements HandedPorts {
     return new Promise((resolve) => process.send?.(report, undefined, undefined, () => resolve()));
   }
 
+  async #takeBatch({ port, serial, hasMore }: ConnectionOrder, socket: Socket | undefined): Promise<void> {
+    if (socket !== undefined) this.#admit({ port, socket });
+    for (const accepted of hasMore ? receiveSockets(SOCKET_CHANNEL) : []) {
+      this.#admit(accepted);
+      if (this.#doors.get(accepted.port)?.hasRoom() === false) await nextTurn();
+    }
+    await this.tell({ type: 'connection-taken', serial });
+  }
+
+  #admit({ port, socket }: Accepted): void {
+    const door = this.#doors.get(port);
+    // The door may have closed while the socket was on its way.
+    if (door === undefined) socket.destroy();
+    else door.accept(socket);
+  }
+
   async #follow(order: SupervisorOrder, socket: Socket | undefined): Promise<void> {
-    if (order.type === 'connection') {
-      const accept = this.#doors.get(order.port);
-      // The door may have closed while the socket was on its way.
-      if (accept === undefined) socket?.destroy();
-      else if (socket !== undefined) accept(socket);
-      await this.tell({ type: 'connection-taken', serial: order.serial });
-    } else if (order.type === 'question' && this.answerer !== undefined) {
+    if (order.type === 'connection') await this.#takeBatch(order, socket);
+    else if (order.type === 'question' && this.answerer !== undefined) {
       await this.tell({ type: 'answer', id: order.id, answer: await this.answerer[order.topic]() });
     } else if (order.type === 'pong') this.#unanswered = 0;
     else if (order.type === 'sibling-answers') {

@@ -1,6 +1,7 @@
 /** TCP by node:net, with TCP_NODELAY: whoever writes batches by itself. */
 
 import { createServer, connect as netConnect, type Server, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { acceptManyPerTurn } from '../../base/link/accepting.ts';
 import type { Link } from '../../base/link/link.ts';
 import { linkOf } from '../../base/link/links.ts';
 import {
@@ -46,6 +47,7 @@ export function listenOn(host: string, port: number, onSocket: (socket: Socket) 
       server.removeAllListeners('error');
       // Later errors are failed accepts (EMFILE); the peer retries and the file limit is reported elsewhere.
       server.on('error', nothing);
+      acceptManyPerTurn(server);
       const address = server.address();
       resolve(new ServerListener(server, host, typeof address === 'object' && address !== null ? address.port : port));
     });
