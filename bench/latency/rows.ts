@@ -7,6 +7,7 @@ import { CQL_QUEUE } from './cql-queue.ts';
 import { CQL_REMOVALS } from './cql-removal.ts';
 import { MIXED, STEADY } from './mixed.ts';
 import { IDLE, START, WARM_UP } from './new-and-idle.ts';
+import { NEW_CONNECTIONS } from './new-connections.ts';
 import { REDIS_REMOVALS } from './redis-removals.ts';
 import type { LatencyRow } from './row.ts';
 
@@ -22,4 +23,5 @@ export const ROWS: readonly LatencyRow[] = [
   IDLE,
   CONNECTIONS,
   BLOCKED_WORKERS,
+  NEW_CONNECTIONS,
 ];
