@@ -107,3 +107,20 @@ test('a machine with many processes outvotes neither the clocks nor the health o
     const health = (small.process as NodeProcess).cluster.health;
     expect([health.sicknessOf(2), health.sicknessOf(3), health.hasBadNetwork]).toEqual(['', '', false]);
   }));
+
+test('a tablet that moves to another copyset never has two votes in one zone', () =>
+  play(
+    [1, 1, 1],
+    (world) => {
+      world.start();
+      settle(world);
+      const counts = new Set<number>();
+      world.watchers.add(({ cluster: { metadata, host } }) => {
+        for (const id of metadata.tablets.keys()) counts.add(host?.get(id)?.confState.voters.length ?? 0);
+      });
+      for (let count = 0; count < 3; count++) world.addMachine().start();
+      settle(world, (metadata) => String(leaderCounts(metadata)) === '1,1,1,1,1,1');
+      expect([metadataOf(world).cluster?.copysets?.length, Math.max(...counts)]).toEqual([2, 3]);
+    },
+    { zones: 'abc', tablets: 6, splitBytes: 0 },
+  ));

@@ -85,6 +85,7 @@ export class NodeReplicas {
       isSteady: (peer) => isSteady(leaders.standingOf(peer)),
       handOver: (tablet, heirs) => leaders.handOver(tablet, 'unfit', heirs),
       machineOf: own.machineOf,
+      locationOf: (peer) => parts.metadata.state.nodes.get(peer) ?? { zone: '', host: '' },
       isNewest: (record) => administration.isNewest(record),
     });
     this.leaders = leaders;

@@ -27,6 +27,7 @@ const OPTIONS: TabletMembersOptions = {
   logger: silentLogger,
   isSteady: () => true,
   machineOf: (node) => node,
+  locationOf: (node) => ({ zone: '', host: `${node}` }),
   isNewest: async () => true,
   handOver: (tablet, heirs) =>
     tablet.transferee !== 0 ||
@@ -141,15 +142,21 @@ it('a voter is removed only when a majority of those that stay is alive', async 
   await rig.until(shrink);
 });
 
-// Node 1 leads, and could not hand over. Node 11 is on its machine.
+// Node 1 leads, and could not hand over. Node 11 is on its machine, and node 4 in its zone if there are three.
 it.each([
   { voters: [1, 2, 3], wanted: [4, 2, 3], next: [1, 2, 3, 4] },
   { voters: [1, 2, 3], wanted: [11, 2, 3], next: [2, 3, 11] },
   { voters: [1, 2, 3], wanted: [11, 12, 13], next: [1, 12, 13] },
   { voters: [1], wanted: [11], next: [1, 11] },
   { voters: [1, 11], wanted: [11, 2, 3], next: [11, 2, 3] },
-])('goes from $voters to $wanted by way of $next', ({ voters, wanted, next }) => {
+  { voters: [1, 2, 3], wanted: [4, 5, 6], next: [1, 4, 5, 6] },
+  { voters: [1, 2, 3], wanted: [5, 4, 6], next: [1, 5, 6], zones: 3 },
+  { voters: [1, 2, 3], wanted: [11, 5, 6], next: [1, 5, 6], zones: 3 },
+  { voters: [1, 2, 3], wanted: [1, 5, 6], next: [1, 5, 6], zones: 3 },
+])('goes from $voters to $wanted by way of $next', ({ voters, wanted, next, zones = 1 }) => {
+  const machineOf = (node: number): number => node % 10;
+  const locationOf = (node: number) => ({ zone: `${machineOf(node) % zones}`, host: `${machineOf(node)}` });
   const idsOf = (nodes: number[]): number[] => nodes.map((node) => replicaId(node, 1));
-  const { joining, leaving } = nextVoters(replicaId(1, 1), idsOf(wanted), idsOf(voters), (node) => node % 10);
+  const { joining, leaving } = nextVoters(replicaId(1, 1), idsOf(wanted), idsOf(voters), machineOf, locationOf);
   expect([...idsOf(voters), ...joining].filter((replica) => !leaving.includes(replica))).toEqual(idsOf(next));
 });

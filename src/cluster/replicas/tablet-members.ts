@@ -10,6 +10,9 @@ import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletRecord } from '../metadata/metadata.ts';
 import { isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
 import { isConfirmed } from '../metadata/tablet-record.ts';
+import { without } from '../placement/members.ts';
+import type { Location } from '../placement/spread.ts';
+import { type Survival, survivalOf, survivesNoLess } from '../placement/survival.ts';
 import type { NodeId, TabletId } from '../view.ts';
 
 const NOTHING = new Uint8Array(0);
@@ -19,6 +22,7 @@ export interface TabletMembersOptions {
   /** Only such a node counts for a group that others leave. */
   readonly isSteady: (node: NodeId) => boolean;
   readonly machineOf: (node: NodeId) => NodeId;
+  readonly locationOf: (node: NodeId) => Pick<Location, 'zone' | 'host'>;
   /** Returns whether the tablet is on its way to one of `heirs`. */
   readonly handOver: (tablet: Tablet, heirs: readonly ReplicaId[]) => boolean;
   /** Whether the leader of the metadata has no newer record. Never rejects. */
@@ -29,6 +33,7 @@ export class TabletMembers {
   readonly #log: Logger;
   readonly #isSteady: TabletMembersOptions['isSteady'];
   readonly #machineOf: TabletMembersOptions['machineOf'];
+  readonly #locationOf: TabletMembersOptions['locationOf'];
   readonly #handOver: TabletMembersOptions['handOver'];
   readonly #isNewest: TabletMembersOptions['isNewest'];
   /** The term in which this node asks whether it knows the tablet's newest record, or has heard so. */
@@ -43,6 +48,7 @@ export class TabletMembers {
     this.#log = options.logger;
     this.#isSteady = options.isSteady;
     this.#machineOf = options.machineOf;
+    this.#locationOf = options.locationOf;
     this.#handOver = options.handOver;
   }
 
@@ -73,7 +79,7 @@ export class TabletMembers {
     if (superfluous.includes(tablet.replica) && this.#handOver(tablet, record.replicas)) return false;
     if (superfluous.length > 0 && !isMajorityAtHand(raft, record.replicas, this.#isSteady)) return this.#waits(tablet);
     this.#waiting.delete(tablet.id);
-    const { joining, leaving } = nextVoters(tablet.replica, record.replicas, voters, this.#machineOf);
+    const { joining, leaving } = nextVoters(tablet.replica, record.replicas, voters, this.#machineOf, this.#locationOf);
     this.#propose(tablet, {
       transition: 'auto',
       changes: [
@@ -134,12 +140,14 @@ export class TabletMembers {
  * One joint change towards `wanted`. A leader that is to go stays until a new member votes and can take over. Its sibling waits for
  * that, since the loss of their machine would take two votes. With nobody else to wait for, the sibling gets the leader's vote at once,
  * and the others elect. Only a tablet's single replica moves by way of two votes on one machine: it cannot survive less.
+ * Of several newcomers, one also waits if the group would survive less with both it and the leader, as when they share a zone.
  */
 export function nextVoters(
   leader: ReplicaId,
   wanted: readonly ReplicaId[],
   voters: readonly ReplicaId[],
-  machineOf: (node: NodeId) => NodeId,
+  machineOf: TabletMembersOptions['machineOf'],
+  locationOf: TabletMembersOptions['locationOf'],
 ): { joining: readonly ReplicaId[]; leaving: readonly ReplicaId[] } {
   const missing = wanted.filter((replica) => !voters.includes(replica));
   const superfluous = voters.filter((replica) => !wanted.includes(replica));
@@ -148,5 +156,11 @@ export function nextVoters(
   const beside = wanted.length === 1 ? missing : missing.filter((replica) => !isSibling(replica));
   const hasHeirHere = wanted.some((replica) => isSibling(replica) && voters.includes(replica));
   if (beside.length === 0 || hasHeirHere) return { joining: missing, leaving: superfluous };
-  return { joining: beside, leaving: superfluous.filter((replica) => replica !== leader) };
+  const survival = (replicas: readonly ReplicaId[]): Survival =>
+    survivalOf(replicas.map((replica) => ({ ...locationOf(nodeOf(replica)), isAlive: true })));
+  const goal = survival(wanted);
+  const isSafe = (joining: readonly ReplicaId[]): boolean =>
+    survivesNoLess(goal, survival([...new Set([leader, ...without(wanted, missing), ...joining])]), goal);
+  const fewer = beside.length > 1 ? beside.map((waiting) => without(beside, [waiting])) : [];
+  return { joining: [beside, ...fewer].find(isSafe) ?? beside, leaving: without(superfluous, [leader]) };
 }
