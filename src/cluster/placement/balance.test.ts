@@ -59,7 +59,8 @@ test('a drained node does not keep a new one empty, nor does a dead one', () => 
   expect(drained.settle().replicas).toEqual([9, 9, 9, 9]);
   const dead = new Model('aaaaaa', 5, 20);
   dead.conditions = { ...lost(1), isLost: () => false };
-  expect(dead.settle().replicas[5]).toBeGreaterThan(5);
+  // Of the eight tablets that can move, half wait for the copyset of the dead one.
+  expect(dead.settle().replicas[5]).toBe(4);
 });
 
 test('a full node gives its largest replica to a node with room, and gets none back until it has room itself', () => {
@@ -113,7 +114,10 @@ test('100 nodes with 5,000 tablets settle after growth and shrinking, and keep s
   expect(grown.copies).toBeLessThan(1_800);
   expect(grown.rounds).toBeLessThan(200);
   for (const node of [100, 50, 10]) model.remove(node);
-  expect(model.settle().rounds).toBeLessThan(50);
+  const shrunk = model.settle();
+  // The three held 450 replicas, and there is a copyset less.
+  expect(shrunk.copies).toBeLessThan(3 * 450);
+  expect(shrunk.rounds).toBeLessThan(75);
   expect(misplacedTablets(model.state)).toEqual([]);
   model.conditions = lost(...[...model.state.nodes.values()].filter(({ zone }) => zone === 'c').map(({ id }) => id));
   expect(model.plan().changes).toEqual([]);

@@ -48,10 +48,11 @@ function narrows(gap: number, bytes: number): boolean {
   return gap > GAP_FACTOR * (REPLICA_BYTES + bytes);
 }
 
+/** Were all takers alive: a move to a dead one has to wait, and is not for that reason the worse choice. */
 function isAsSafe(before: readonly Site[], after: readonly Site[]): boolean {
   if (crowding(after) > crowding(before) || coverage(after) < coverage(before)) return false;
   const survival = survivalOf(before);
-  return survivesNoLess(survival, survivalOf(after), survival);
+  return survivesNoLess(survival, survivalOf(after.map((site) => ({ ...site, isAlive: true }))), survival);
 }
 
 /** A replica that may move, with where the tablet's other ones are. */

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { nodesOf } from '../metadata/tablet-record.ts';
 import { misplacedTablets } from './balance.ts';
+import type { Conditions } from './conditions.ts';
 import { lost, Model, nodeIn } from './model.test-support.ts';
 
 const GB = 1024 ** 3;
@@ -10,6 +11,9 @@ const modelOf = (zones: string, founders = zones.length, factor = 3): Model =>
   new Model(zones, founders, 4 * founders, factor);
 
 const copysetsOf = (model: Model): string => (model.state.cluster?.copysets ?? []).map(String).join(' ');
+
+/** As a leader of the metadata sees a lost node after its own restart. */
+const dead = (node: number): Partial<Conditions> => ({ ...lost(node), isLost: () => false });
 
 /** How many others each node shares a tablet with. */
 function peersOf(model: Model): number[] {
@@ -69,8 +73,49 @@ test('all other nodes share the healing of a lost one, whose replacement then ta
   model.join(nodeIn('a', 10));
   model.settle();
   model.remove(9);
+  model.confirm();
   expect(model.settle()).toMatchObject({ replicas: Array(9).fill(12), copies: 0 });
   expect(copysetsOf(model)).toBe('1,2,3 4,5,6 7,8,10');
+});
+
+test.each(['aaaaaa', 'abcabcabc', 'aaaaaaa'])('a leader that forgets a lost node copies nothing: %s', (zones) => {
+  const model = modelOf(zones);
+  model.conditions = lost(6);
+  const { replicas } = model.settle();
+  model.conditions = dead(6);
+  expect(model.settle()).toMatchObject({ replicas, copies: 0 });
+});
+
+test('nor does it found a copyset with that node', () => {
+  const model = modelOf('aaaaa');
+  model.conditions = lost(5);
+  model.settle();
+  model.join(nodeIn('a', 6));
+  model.settle();
+  model.conditions = dead(5);
+  expect([model.settle().copies, copysetsOf(model)]).toEqual([0, '']);
+});
+
+test('tablets wait for a node that restarts while they move into its copyset', () => {
+  const [undisturbed, model] = [modelOf('aaaaaa', 5), modelOf('aaaaaa', 5)];
+  for (const each of [undisturbed, model]) {
+    each.step();
+    each.confirm();
+  }
+  model.conditions = dead(6);
+  const meanwhile = model.settle().copies;
+  model.conditions = {};
+  expect(meanwhile + model.settle().copies).toBeLessThanOrEqual(undisturbed.settle().copies + 2);
+});
+
+test('the copysets are stored once, also where addresses span zones', () => {
+  const model = new Model('dcbbaccbabc', 11, 12, 2);
+  for (const [at, host] of [...'11100110011'].entries()) model.join({ ...model.node(at + 1), host });
+  model.wish({ type: 'setPreferredZone', zone: 'a', fallbacks: ['b'] });
+  model.conditions = lost(6);
+  model.state = { ...model.state, cluster: { ...model.state.cluster, copysets: [] } };
+  model.step();
+  expect(model.plan().cluster).toBeUndefined();
 });
 
 test('the replacement of a living node changes no other copyset', () => {

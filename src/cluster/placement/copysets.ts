@@ -7,7 +7,9 @@
  *  2. Each copyset alone can keep a tablet's replicas as far apart, and in the same preferred zones, as all machines together.
  *  3. A machine changes its copyset only to complete another, to found a new one, or because its own has too few left. The copysets are
  *     stored for that reason: derived from the members alone, the removal of one would change all.
+ *  4. Copysets that are up to date stay as they are, so they are stored once for each change of the machines.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../../base/assert.ts';
 import { ClusterVersion, FIRST_VERSION } from '../cluster-version.ts';
 import { isFirstProcess } from '../machines.ts';
@@ -21,6 +23,8 @@ export type Copysets = NonNullable<ClusterRecord['copysets']>;
 
 /** So that the load of a lost machine falls on at least two others. */
 const MACHINES_MIN = 3;
+/** Machines are chosen greedily, so a revision can undo the last one for ever. The cluster then has no copysets. */
+const REVISIONS_MAX = 8;
 
 /** What a copyset must offer in one cluster. */
 class Standard {
@@ -50,7 +54,17 @@ export function copysetsOf(cluster: ClusterRecord | null, staying: readonly Site
   if (cluster === null || (cluster.version ?? FIRST_VERSION) < ClusterVersion.v0_7) return [];
   const machines = staying.filter(isFirstProcess).sort((a, b) => a.id - b.id);
   const standard = new Standard(machines, cluster.replicationFactor);
-  const stored = (cluster.copysets ?? []).map((ids) => among(machines, ids));
+  let copysets = cluster.copysets ?? [];
+  for (let count = 0; count < REVISIONS_MAX; count++) {
+    const next = revised(copysets, machines, standard);
+    if (isDeepStrictEqual(next, copysets)) return copysets;
+    copysets = next;
+  }
+  return [];
+}
+
+function revised(copysets: Copysets, machines: readonly Site[], standard: Standard): Copysets {
+  const stored = copysets.map((ids) => among(machines, ids));
   const kept = stored.map((set) => standard.coreOf(set.toSorted((a, b) => Number(a.isLost) - Number(b.isLost))));
   let spare = without(machines, [...kept, ...stored.filter((_, at) => !kept[at])].flat() as Site[]).filter(isUsable);
   const completed = stored.map((set, at) => {

@@ -47,10 +47,14 @@ export class Draft {
     this.#sites = sitesOf(state, conditions);
     this.staying = [...this.#sites.values()].filter(({ isLeaving }) => !isLeaving);
     this.machines = countMachines(this.staying);
-    this.copysets = copysetsOf(state.cluster, this.staying);
+    // A node that has just started does not know yet who is lost, but it can see who is dead and has been replaced.
+    const isReplaced = ({ id, isAlive }: Site): boolean =>
+      !isAlive && state.tablets.size > 0 && this.loads.weight(id) === 0;
+    const judged = this.staying.map((site) => (isReplaced(site) ? { ...site, isLost: true } : site));
+    this.copysets = copysetsOf(state.cluster, judged);
     this.lanes = new Lanes(
-      this.staying.filter(({ isLost }) => !isLost),
-      intactCopysets(state.cluster, this.copysets, this.staying),
+      judged.filter(({ isLost }) => !isLost),
+      intactCopysets(state.cluster, this.copysets, judged),
       (node) => this.loads.weight(node),
     );
     this.#stalled = [...state.tablets.values()]
