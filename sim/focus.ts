@@ -278,7 +278,7 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   },
   placement: {
     shape: (prng) => ({
-      ...small(prng, [3, 3, 4, 5, 5]),
+      ...small(prng, [3, 3, 4, 6, 5]),
       tablets: prng.pick([2, 3]),
       zones: prng.pick(['a', 'abc', 'aaabccb', 'aaabccb']),
       balanceAfter_ms: 500,
