@@ -26,6 +26,8 @@ import { closeness, crowding, spread, zoneCloseness } from './spread.ts';
 import { survivalOf, survivesNoLess } from './survival.ts';
 
 const LEADER_MOVES_MAX = 16;
+/** With so many tablets waiting for busy nodes, a plan looks at no further ones: it would mostly find the same. */
+const WAITING_MAX = 256;
 /** Sizes are estimates: a move must close a gap of so many times what it moves, and of this part of a node's data on top. */
 const GAP_FACTOR = 1.5;
 const GAP_PART = 0.1;
@@ -157,8 +159,9 @@ export class Balance {
     for (const tablet of new Map([...state.tablets, ...changes]).values())
       if (crossingsOf(tablet) === 0) settle(tablet, nodesOf(tablet));
     const share = staying.reduce((sum, { id }) => sum + loads.weight(id), 0) / staying.length;
-    let isUnderWay = false;
+    let [placed, waiting] = [0, 0];
     for (const tablet of crossing) {
+      if (waiting === WAITING_MAX) break;
       const members = this.#draft.membersOf(tablet);
       const [crossings, weight] = [lanes.crossings(members), REPLICA_BYTES + loads.bytesOf(tablet)];
       const [best] = members
@@ -171,15 +174,18 @@ export class Balance {
         .sort((a, b) => a.peak - b.peak || a.takers.length - b.takers.length);
       // It waits for the best lane, rather than take a worse one and move again.
       if (best === undefined || !best.takers.every(({ id }) => this.#draft.canTake(id, tablet, 'optional'))) continue;
-      isUnderWay = true;
-      if (best.takers.some(({ id }) => this.#draft.isBusy(id))) continue;
+      if (best.takers.some(({ id }) => this.#draft.isBusy(id))) {
+        waiting += 1;
+        continue;
+      }
+      placed += 1;
       this.#place(tablet, best.sites);
       settle(
         tablet,
         best.sites.map(({ id }) => id),
       );
     }
-    return isUnderWay;
+    return placed + waiting > 0;
   }
 
   #evenOutReplicas(): void {
