@@ -104,3 +104,78 @@ test.each([false, true])('no waiter sleeps beside elements, and messages end; ti
     expect([queues.keyCount, queues.foreignBytes]).toEqual([0, 0]);
   }
 });
+
+const TICKS_MAX = 3;
+
+/** Tickets 0, 1, … wait for the key `q`, on these nodes. */
+function queueOf(owners: readonly number[]) {
+  const woken: number[] = [];
+  const queues = new WaitQueues(({ id }) => woken.push(Number(id)));
+  const findNothing = (id: number): void =>
+    queues.enter({
+      id: String(id),
+      owner: owners[id] as number,
+      isForeign: true,
+      slot: 0,
+      wait: { keys: ['q'], interest: 'list', timeout_ms: 0 },
+    });
+  for (const id of owners.keys()) findNothing(id);
+  return {
+    findNothing,
+    push: () => queues.keyChanged(0, 'q'),
+    isHeld: (id: number) => queues.holdBack(String(id)) !== undefined,
+    serve: (id: number, left: number) => queues.leave(String(id), new Map([['q', left]])),
+    tick(count: number): void {
+      for (let done = 0; done < count; done += 1) queues.tick(TICKS_MAX);
+    },
+    takeWoken: () => woken.splice(0),
+  };
+}
+
+test('called tickets keep their turns while those of their node before them are served, however long that takes', () => {
+  const { push, serve, tick, takeWoken } = queueOf([2, 2, 2, 2, 2, 2, 2]);
+  push();
+  serve(0, 4);
+  expect(takeWoken()).toEqual([0, 1, 2, 3, 4]);
+  for (const id of [1, 2, 3, 4]) {
+    tick(TICKS_MAX);
+    expect(takeWoken()).toEqual([]);
+    serve(id, 4 - id);
+  }
+});
+
+test('the called tickets of a silent node lose their turns together', () => {
+  const { push, serve, tick, takeWoken } = queueOf([3, 2, 3, 2, 2, 3, 3, 3]);
+  push();
+  serve(0, 4);
+  tick(TICKS_MAX);
+  serve(2, 3);
+  takeWoken();
+  tick(1);
+  expect(takeWoken()).toEqual([5, 6, 7]);
+});
+
+test('a ticket that never comes loses its turn, although later ones of its node do come', () => {
+  const { push, serve, isHeld, tick, takeWoken } = queueOf([2, 2, 2]);
+  push();
+  serve(0, 2);
+  takeWoken();
+  for (let ticks = 0; ticks <= TICKS_MAX; ticks += 1) {
+    expect(isHeld(2)).toBe(true);
+    tick(1);
+  }
+  expect(takeWoken()).toEqual([2]);
+  expect(isHeld(2)).toBe(false);
+});
+
+test('a ticket that is held behind a silent node keeps its place', () => {
+  const { push, serve, findNothing, isHeld, tick, takeWoken } = queueOf([2, 2, 3, 3]);
+  push();
+  serve(0, 2);
+  findNothing(1);
+  push();
+  expect(isHeld(2)).toBe(true);
+  takeWoken();
+  tick(TICKS_MAX + 1);
+  expect(takeWoken()).toEqual([2]);
+});

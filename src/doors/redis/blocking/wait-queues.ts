@@ -8,6 +8,7 @@
  * 3. A ticket that is evicted is woken, so that its owner queues again wherever the leader is.
  * 4. A ticket that comes out of turn is woken again when the one that it has to follow has come or left. That one has arrived earlier
  *    and is woken, so the wait ends.
+ * 5. A ticket does not lose its turn before the one that it has to follow.
  */
 import { share_bytes } from '../../../base/memory-shares.ts';
 import type { NodeId } from '../../../cluster/view.ts';
@@ -134,6 +135,9 @@ export class WaitQueues {
       const queue = queues.get(interest) as TurnQueue;
       if (leftOver?.has(key)) queue.foundLeft(ticket, leftOver.get(key));
       queue.delete(ticket);
+      // Its node is not silent. The next attempt from there may have arrived long ago, and have waited for this one.
+      const next = leftOver && queue.firstCalled(ticket.owner);
+      if (next !== undefined) this.#woken.set(next, 0);
       // Even if nothing is left: the operation may still be refused, and its elements stay.
       if (passesTurn) queue.call(this.#wake);
       if (queue.tickets.size > 0) continue;
@@ -172,7 +176,7 @@ export class WaitQueues {
   tick(ticks_max: number): void {
     for (const [ticket, ticks] of this.#woken) {
       if (ticks < ticks_max) this.#woken.set(ticket, ticks + 1);
-      else this.leave(ticket.id);
+      else if (this.#predecessorOf(ticket) === undefined) this.leave(ticket.id);
     }
   }
 
