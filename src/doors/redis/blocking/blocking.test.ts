@@ -5,6 +5,7 @@ import { Outcome } from '../../../tablet/operation.ts';
 import { hasRedis, startRedis } from '../differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { CommandOperation } from '../execution/operation.ts';
+import { TurnBudget } from '../protocol/turn-budget.ts';
 import { type Decoded, RawClient } from '../raw-client.test-support.ts';
 import { BlockedCommand } from './blocked-command.ts';
 import { SharedCalls } from './shared-calls.ts';
@@ -175,6 +176,11 @@ describe('workers that are woken together', () => {
   const jobsOf = async (workers: readonly { reply: Promise<Decoded> }[]): Promise<string[]> =>
     (await Promise.all(workers.map(({ reply }) => reply))).flatMap(jobsIn);
 
+  // Calls and log entries are counted. On a slow host, time would cut runs, end turns and start the background.
+  beforeEach(() => {
+    vi.spyOn(TurnBudget.prototype, 'spend').mockReturnValue();
+    doors.clock.standStill = true;
+  });
   afterEach(() => vi.restoreAllMocks());
 
   const GROUP = 'XGROUP CREATE q g $ MKSTREAM';
@@ -209,10 +215,9 @@ describe('workers that are woken together', () => {
     const all = jobs(100 * count);
     await main.last(add[how](all));
     expect(await jobsOf(workers)).toEqual(all);
-    // The background has calls and entries of its own, at any time.
     const calls = call.mock.calls.filter(([, , request]) => /WAKE|@BLOCK/.test(Buffer.from(request).latin1Slice()));
-    // A round trip is a wake-up and a run. Entries that cannot be counted take seven, and more if a slow turn cuts a run.
-    expect(calls.length).toBeLessThanOrEqual(before === GROUP_WITH_GAP ? 100 : 4);
+    // A round trip is a wake-up and a run. Entries that cannot be counted take seven.
+    expect(calls.length).toBeLessThanOrEqual(before === GROUP_WITH_GAP ? 20 : 4);
     expect(logEntries() - entries).toBeLessThan(50);
   });
 
@@ -290,6 +295,8 @@ describe('workers that are woken together', () => {
 
   test.each([2, 3])('get every job once when node %i becomes the leader meanwhile', async (leader) => {
     const workers = await startWorkers(30, 'BLPOP q 0');
+    // Nodes look for a new leader at intervals.
+    doors.clock.standStill = false;
     beforeSecondWakeUp(() => doors.cluster.setLeader(1, leader));
     await main.line(add.right(jobs(30)));
     expect((await jobsOf(workers)).toSorted()).toEqual(jobs(30).toSorted());
