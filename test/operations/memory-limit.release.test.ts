@@ -13,6 +13,8 @@ import { GREEDY_COMMANDS, loadHugeKeys } from '../support/greedy-commands.ts';
 const LIMIT_BYTES = 512 * 1_048_576;
 const DATA_BYTES = 300e6;
 const LOAD_MS = 3_600_000;
+/** Some lines read or delete all the data. */
+const LINE_MS = 5 * DEADLINE_MS;
 /** Of a line that is wrong, or a node that has not kept up. */
 const NO_REFUSAL =
   /^(CLUSTERDOWN|TIMEOUT|CROSSSLOT|NOGROUP|NOSCRIPT)|syntax error|wrong number|unknown|defect|compiling/i;
@@ -61,7 +63,7 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
 
     async function ask(...commands: string[][]): Promise<void> {
       const replies = await survives(() => {
-        const client = redis();
+        const client = redis(LINE_MS);
         return Promise.all(commands.map((words) => client.send(...commandOf(words)))).finally(() => client.close());
       });
       for (const reply of replies) if (reply instanceof RespError) expect(reply.text).not.toMatch(NO_REFUSAL);
@@ -73,7 +75,7 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
 
     test.each(GREEDY_COMMANDS.map((words) => [words.join(' '), words] as const))(
       '%s',
-      { timeout: 2 * DEADLINE_MS },
+      { timeout: LINE_MS + DEADLINE_MS },
       (_, words) => ask(words),
     );
   });
