@@ -117,6 +117,7 @@ test('a tablet that moves to another copyset never has two votes in one zone', (
       const counts = new Set<number>();
       world.watchers.add(({ cluster: { metadata, host } }) => {
         for (const id of metadata.tablets.keys()) counts.add(host?.get(id)?.confState.voters.length ?? 0);
+        return false;
       });
       for (let count = 0; count < 3; count++) world.addMachine().start();
       settle(world, (metadata) => String(leaderCounts(metadata)) === '1,1,1,1,1,1');

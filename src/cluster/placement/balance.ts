@@ -220,8 +220,9 @@ export class Balance {
     for (const held of offered) {
       const { tablet, bytes } = held;
       if (!narrows(gap, bytes)) continue;
-      const move = moves.getOrInsertComputed(held.otherIds, () => this.#moveOf(held, giver, target));
-      if (move === null || !narrows(move.gap, bytes) || !this.#movable.has(tablet)) continue;
+      if (!moves.has(held.otherIds)) moves.set(held.otherIds, this.#moveOf(held, giver, target));
+      const move = moves.get(held.otherIds);
+      if (!move || !narrows(move.gap, bytes) || !this.#movable.has(tablet)) continue;
       const { before, after } = move;
       if (!without(after, before).every(({ id }) => this.#draft.canTake(id, tablet, 'optional'))) continue;
       this.#place(

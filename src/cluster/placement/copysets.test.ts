@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import type { ClusterRecord } from '../metadata/metadata.ts';
 import { nodesOf } from '../metadata/tablet-record.ts';
 import { misplacedTablets } from './balance.ts';
 import type { Conditions } from './conditions.ts';
@@ -59,7 +60,7 @@ test('three nodes that join together get their share, and nothing else is copied
 test('a cluster of version 6 has none, and gets there two replicas a node at a time', () => {
   const model = new Model('aaaaaaaaa', 9, 72, 3, 6);
   expect([model.settle().copies, copysetsOf(model), Math.min(...peersOf(model))]).toEqual([0, '', 8]);
-  model.state = { ...model.state, cluster: { ...model.state.cluster, version: 7 } };
+  model.state = { ...model.state, cluster: { ...(model.state.cluster as ClusterRecord), version: 7 } };
   expect(model.plan().changes.length).toBeLessThanOrEqual(18);
   const { replicas, copies } = model.settle();
   expect([replicas, peersOf(model)]).toEqual([Array(9).fill(24), Array(9).fill(2)]);
@@ -113,7 +114,7 @@ test('the copysets are stored once, also where addresses span zones', () => {
   for (const [at, host] of [...'11100110011'].entries()) model.join({ ...model.node(at + 1), host });
   model.wish({ type: 'setPreferredZone', zone: 'a', fallbacks: ['b'] });
   model.conditions = lost(6);
-  model.state = { ...model.state, cluster: { ...model.state.cluster, copysets: [] } };
+  model.state = { ...model.state, cluster: { ...(model.state.cluster as ClusterRecord), copysets: [] } };
   model.step();
   expect(model.plan().cluster).toBeUndefined();
 });
@@ -144,7 +145,7 @@ test('each copyset has the preferred zone', () => {
   model.wish({ type: 'setPreferredZone', zone: 'd' });
   model.settle();
   expect(model.state.cluster?.copysets).toHaveLength(2);
-  expect(new Set(model.tablets.map((tablet) => model.node(nodesOf(tablet)[0]).zone))).toEqual(new Set('d'));
+  expect(new Set(model.tablets.map((tablet) => model.node(nodesOf(tablet)[0] as number).zone))).toEqual(new Set('d'));
 });
 
 test('a full node gives a replica to another copyset, and nothing brings it back', () => {

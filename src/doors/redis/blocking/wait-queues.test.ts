@@ -111,7 +111,7 @@ const TICKS_MAX = 3;
 function queueOf(owners: readonly number[]) {
   const woken: number[] = [];
   const queues = new WaitQueues(({ id }) => woken.push(Number(id)));
-  const findNothing = (id: number): void =>
+  const findNothing = (id: number): boolean =>
     queues.enter({
       id: String(id),
       owner: owners[id] as number,
