@@ -69,7 +69,8 @@ export function afterEachAccept(
   onAccepted: (listener: number, admit: (descriptor: number) => void) => void,
 ): void {
   const handle = handleOf(server);
-  if (typeof handle?.onconnection !== 'function') return;
+  // In a worker of `node:cluster` the primary accepts, and the handle is a stand-in without a descriptor.
+  if (typeof handle?.onconnection !== 'function' || typeof handle.fd !== 'number') return;
   const announce = handle.onconnection.bind(handle);
   const admit = (descriptor: number): void => {
     const accepted = new handle.constructor(0);
