@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect as connectSecurely } from 'node:tls';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { CONNECTIONS_PER_TURN_MAX } from '../../base/link/accepting.ts';
 import { BACKENDS, closed, closedWithTest, useBackend } from '../../base/link/ends.test-support.ts';
 import { linkOf } from '../../base/link/links.ts';
@@ -115,6 +115,9 @@ describe.runIf(MAY_HAVE_SOCKET_CALLS)('of 100 clients that arrive at once', () =
     const folder = mkdtempSync(join(tmpdir(), 'folkmoot-ports-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     await makeCertificates({ folder, hosts: [host], days: 1 });
+    // On a slow host the door's deadlines for the header and the handshake would close clients.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
     const files = new CertificateFiles(join(folder, host), silentLogger);
     const gate = proxyGate({ networks: [parseNetwork(`${host}/32`)], refused: () => expect.unreachable() }, 'cql');
     const counts = await heardPerTurn({ createServer: doorServerFactory(files, true, null, gate) }, (port) => {
