@@ -1,9 +1,14 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { userOfSocket } from './socket-diagnosis.ts';
 import { ownerOfPeer } from './socket-owner.ts';
+
+vi.mock('node:fs/promises', { spy: true });
+vi.mock('./socket-diagnosis.ts', { spy: true });
 
 const PROGRAM = `
   const socket = require('node:net').connect({ host: process.argv[1], port: Number(process.argv[2]) });
@@ -11,10 +16,15 @@ const PROGRAM = `
 `;
 
 test.skipIf(!existsSync('/proc/net/tcp')).each([
-  ['127.0.0.1', '127.0.0.1'],
-  ['::1', '::1'],
-  ['::', '127.0.0.1'],
-])('at %s the user of who connects to %s is known', async (listens, asked) => {
+  ['127.0.0.1', '127.0.0.1', 'diagnosis'],
+  ['::1', '::1', 'diagnosis'],
+  ['::', '127.0.0.1', 'diagnosis'],
+  ['127.0.0.1', '127.0.0.1', 'lists'],
+  ['::1', '::1', 'lists'],
+  ['::', '127.0.0.1', 'lists'],
+])('at %s the user of who connects to %s is known by the %s', async (listens, asked, way) => {
+  vi.resetAllMocks();
+  if (way === 'lists') vi.mocked(userOfSocket).mockReturnValue(undefined);
   const sockets: Socket[] = [];
   const server = createServer((socket) => sockets.push(socket));
   await new Promise<void>((resolve) => server.listen(0, listens, resolve));
@@ -32,8 +42,18 @@ test.skipIf(!existsSync('/proc/net/tcp')).each([
     spawn(process.execPath, ['-e', PROGRAM, asked, String(port)], { uid: 65_534, gid: 65_534, stdio: 'ignore' });
     expect(await ownerOfPeer(await second)).toBe(65_534);
   }
+  expect(vi.mocked(readFile).mock.calls.length > 0).toBe(way === 'lists');
   own.destroy();
   for (const socket of sockets) socket.destroy();
+  server.close();
+  vi.resetAllMocks();
+});
+
+test('a socket that listens at the port is not taken for the other end', async () => {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const address = Buffer.from([127, 0, 0, 1]);
+  expect(userOfSocket({ address, port: (server.address() as AddressInfo).port }, { address, port: 9 })).toBeUndefined();
   server.close();
 });
 

@@ -1,11 +1,12 @@
 /**
- * Which user of this machine has the other end of a connection that comes from it: Linux tells that of every socket in /proc/net. Elsewhere
- * nobody can say.
+ * Which user of this machine has the other end of a connection that comes from it: Linux tells that of one socket (socket-diagnosis.ts), and
+ * lists it for all in /proc/net, which sandboxes allow too. Elsewhere nobody can say.
  */
 
 import { readFile } from 'node:fs/promises';
 import type { Ends } from '../base/network.ts';
 import { addressBytes, plainAddress } from '../base/networks.ts';
+import { type Endpoint, userOfSocket } from './socket-diagnosis.ts';
 
 const WORD_BYTES = 4;
 /** Columns of a line: number, local address, remote address, state, queues, timer, retransmissions, user, timeout, inode. */
@@ -38,7 +39,12 @@ export async function accountOfPeer(socket: Ends): Promise<PeerAccount> {
 /** The user's number; null when the connection may be open, but its other end is not to be found. */
 export async function ownerOfPeer(socket: Ends): Promise<number | 'ended' | null> {
   const { remoteAddress = '', remotePort = 0, localAddress = '', localPort = 0 } = socket;
-  const [there, here] = [socketName(remoteAddress, remotePort), socketName(localAddress, localPort)];
+  const remote = { address: addressBytes(plainAddress(remoteAddress)), port: remotePort };
+  const local = { address: addressBytes(plainAddress(localAddress)), port: localPort };
+  return userOfSocket(remote, local) ?? (await listedOwner(socketName(remote), socketName(local)));
+}
+
+async function listedOwner(there: string, here: string): Promise<number | 'ended' | null> {
   let hasList = false;
   let isOpenHere = false;
   for (const file of ['/proc/net/tcp', '/proc/net/tcp6']) {
@@ -57,11 +63,10 @@ export async function ownerOfPeer(socket: Ends): Promise<number | 'ended' | null
 }
 
 /** As the files name it: words of 32 bits in the order of this machine, in hexadecimal digits. */
-function socketName(address: string, port: number): string {
-  const bytes = addressBytes(plainAddress(address));
+function socketName({ address, port }: Endpoint): string {
   let name = '';
-  for (let at = 0; at < bytes.length; at += WORD_BYTES) {
-    name += bytes.readUInt32LE(at).toString(16).padStart(8, '0');
+  for (let at = 0; at < address.length; at += WORD_BYTES) {
+    name += address.readUInt32LE(at).toString(16).padStart(8, '0');
   }
   return `${name}:${port.toString(16).padStart(4, '0')}`.toUpperCase();
 }
