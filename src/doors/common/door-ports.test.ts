@@ -80,14 +80,23 @@ describe.runIf(MAY_HAVE_SOCKET_CALLS)('of 100 clients that arrive at once', () =
   const CLIENTS = 100;
 
   /** `dial` makes a client, which sends something. Returns how many the door has heard in each turn in which it has heard any. */
-  async function heardPerTurn(options: Partial<ListenOptions>, dial: (port: number) => Socket): Promise<number[]> {
+  async function heardPerTurn(
+    options: Partial<ListenOptions>,
+    dial: (port: number) => Socket,
+    isFull = false,
+  ): Promise<number[]> {
     const ports = new DoorPorts({ clock: new RealClock(), logger: silentLogger, host, ...options });
     onTestFinished(() => ports.close());
     let heard = 0;
-    await ports.listen('cql', 0, (socket) => {
-      linkOf(closedWithTest(socket));
-      socket.once('data', () => (heard += 1));
-    });
+    await ports.listen(
+      'cql',
+      0,
+      (socket) => {
+        linkOf(closedWithTest(socket));
+        socket.once('data', () => (heard += 1));
+      },
+      () => isFull,
+    );
     for (let count = 0; count < CLIENTS; count += 1) closedWithTest(dial(ports.open.cql ?? 0));
     const counts: number[] = [];
     for (let total = 0; total < CLIENTS; total += heard, heard = 0) {
@@ -128,6 +137,10 @@ describe.runIf(MAY_HAVE_SOCKET_CALLS)('of 100 clients that arrive at once', () =
       return socket;
     });
     expect(counts.length).toBeLessThanOrEqual(16);
+  });
+
+  test('a full door takes one in a turn', async () => {
+    expect(await heardPerTurn({}, plainClient, true).then(({ length }) => length)).toBeGreaterThan(CLIENTS / 4);
   });
 
   test('each one beyond the limit of open files is told so', async () => {

@@ -74,12 +74,15 @@ export class DoorPorts {
     return hasCaughtUp ? 'serving' : 'starting';
   }
 
-  /** Port 0 takes any free one. A failure closes the door's other ports, too. */
-  async listen(name: PortName, port: number, accept: (socket: Socket) => void): Promise<void> {
+  /**
+   * Port 0 takes any free one. A failure closes the door's other ports, too. While the door `isFull`, a newcomer pushes out a client that
+   * has not logged in, so it takes one in a turn: that gives each the time to be heard.
+   */
+  async listen(name: PortName, port: number, accept: (socket: Socket) => void, isFull = () => false): Promise<void> {
     const { createServer = createPlainServer, host, logger, handed } = this.#options;
     const server = createServer(this.#socketOptions, accept);
     server.on('connection', (socket) => this.#options.budget?.charge(socket));
-    const hasRoom = (): boolean => !this.isOutOfFiles;
+    const hasRoom = (): boolean => !this.isOutOfFiles && !isFull();
     if (handed?.has(name)) {
       const stop = handed.open(name, {
         accept: (socket) => server.emit('connection', this.#configured(socket)),

@@ -183,7 +183,7 @@ export class CqlDoor implements Door {
 
   async start(): Promise<void> {
     const { port, schema, clock, router } = this.#options;
-    await this.#ports.listen('cql', port, (socket) => this.#accept(socket));
+    await this.#ports.listen('cql', port, (socket) => this.#accept(socket), this.#isFull);
     this.#unwatch = [
       schema.watch((change) => {
         for (const connection of this.#connections) {
@@ -245,12 +245,11 @@ export class CqlDoor implements Door {
     await this.#ports.close();
   }
 
+  readonly #isFull = (): boolean => this.#connections.size >= this.#options.clients_max;
+
   #accept(socket: Socket): void {
     this.statistics.connectionsReceived += 1;
-    if (
-      (this.#connections.size >= this.#options.clients_max || this.#ports.isOutOfFiles) &&
-      !this.#context.lobby.makeRoomFor(socket.remoteAddress ?? '')
-    ) {
+    if ((this.#isFull() || this.#ports.isOutOfFiles) && !this.#context.lobby.makeRoomFor(socket.remoteAddress ?? '')) {
       this.statistics.connectionsRejected += 1;
       turnAway(socket, tooManyClients());
       return;

@@ -232,8 +232,9 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   async start(): Promise<void> {
     const { port, readPort, clock } = this.#options;
     if ((await this.#options.findServer?.()) === false) return;
-    await this.#ports.listen('postgres', port, (socket) => this.#accept(socket, 'primary'));
-    await this.#ports.listen('postgresRead', readPort, (socket) => this.#accept(socket, 'read'));
+    const isFull = (): boolean => this.#logins.size >= this.#options.clients_max;
+    await this.#ports.listen('postgres', port, (socket) => this.#accept(socket, 'primary'), isFull);
+    await this.#ports.listen('postgresRead', readPort, (socket) => this.#accept(socket, 'read'), isFull);
     this.#groups.start();
     const unwatchUsers = this.access.watch(() => this.#usersChanged());
     const unwatchRevocations = this.access.sqlRevocations.watch(() => this.#revokedBySql());

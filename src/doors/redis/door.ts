@@ -304,9 +304,9 @@ export class RedisDoor implements Door {
   async start(): Promise<void> {
     const { clusterPort, singlePort, sentinel } = this.#options;
     if (clusterPort !== undefined)
-      await this.#ports.listen('redis', clusterPort, (socket) => this.#accept('cluster', socket));
+      await this.#ports.listen('redis', clusterPort, (socket) => this.#accept('cluster', socket), this.#isFull);
     if (singlePort !== undefined)
-      await this.#ports.listen('redisSingle', singlePort, (socket) => this.#accept('single', socket));
+      await this.#ports.listen('redisSingle', singlePort, (socket) => this.#accept('single', socket), this.#isFull);
     if (sentinel !== undefined)
       await this.#ports.listen('sentinel', sentinel.port, (socket) => this.#acceptAtSentinel(socket));
     this.#unwatch = this.#options.access.watch(() => {
@@ -387,12 +387,11 @@ export class RedisDoor implements Door {
     await this.#ports.close();
   }
 
+  readonly #isFull = (): boolean => this.#connections.size >= this.#services.configuration.clients_max;
+
   #accept(kind: PortKind, socket: Socket): Connection | undefined {
     this.statistics.connectionsReceived += 1;
-    if (
-      (this.#connections.size >= this.#services.configuration.clients_max || this.#ports.isOutOfFiles) &&
-      !this.#host.lobby.makeRoomFor(socket.remoteAddress ?? '')
-    ) {
+    if ((this.#isFull() || this.#ports.isOutOfFiles) && !this.#host.lobby.makeRoomFor(socket.remoteAddress ?? '')) {
       this.statistics.connectionsRejected += 1;
       turnAway(socket, `-${ErrorText.maxClients}\r\n`);
       return undefined;
