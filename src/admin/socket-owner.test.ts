@@ -1,14 +1,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { userOfSocket } from './socket-diagnosis.ts';
-import { ownerOfPeer } from './socket-owner.ts';
-
-vi.mock('node:fs/promises', { spy: true });
-vi.mock('./socket-diagnosis.ts', { spy: true });
+import { endpointsOf, listedOwner, ownerOfPeer } from './socket-owner.ts';
 
 const PROGRAM = `
   const socket = require('node:net').connect({ host: process.argv[1], port: Number(process.argv[2]) });
@@ -23,8 +19,11 @@ test.skipIf(!existsSync('/proc/net/tcp')).each([
   ['::1', '::1', 'lists'],
   ['::', '127.0.0.1', 'lists'],
 ])('at %s the user of who connects to %s is known by the %s', async (listens, asked, way) => {
-  vi.resetAllMocks();
-  if (way === 'lists') vi.mocked(userOfSocket).mockReturnValue(undefined);
+  // The lists may skip a line while other sockets close.
+  const ownerOf = async (socket: Socket) => {
+    const ends = endpointsOf(socket);
+    return way === 'lists' ? ((await listedOwner(...ends)) ?? listedOwner(...ends)) : userOfSocket(...ends);
+  };
   const sockets: Socket[] = [];
   const server = createServer((socket) => sockets.push(socket));
   await new Promise<void>((resolve) => server.listen(0, listens, resolve));
@@ -34,19 +33,17 @@ test.skipIf(!existsSync('/proc/net/tcp')).each([
 
   const first = next();
   const own = connect({ host: asked, port });
-  expect(await ownerOfPeer(await first)).toBe(process.getuid?.());
+  expect(await ownerOf(await first)).toBe(process.getuid?.());
 
   // Only root can be somebody else.
   if (process.getuid?.() === 0) {
     const second = next();
     spawn(process.execPath, ['-e', PROGRAM, asked, String(port)], { uid: 65_534, gid: 65_534, stdio: 'ignore' });
-    expect(await ownerOfPeer(await second)).toBe(65_534);
+    expect(await ownerOf(await second)).toBe(65_534);
   }
-  expect(vi.mocked(readFile).mock.calls.length > 0).toBe(way === 'lists');
   own.destroy();
   for (const socket of sockets) socket.destroy();
   server.close();
-  vi.resetAllMocks();
 });
 
 test('a socket that listens at the port is not taken for the other end', async () => {

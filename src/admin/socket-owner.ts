@@ -38,13 +38,21 @@ export async function accountOfPeer(socket: Ends): Promise<PeerAccount> {
 
 /** The user's number; null when the connection may be open, but its other end is not to be found. */
 export async function ownerOfPeer(socket: Ends): Promise<number | 'ended' | null> {
-  const { remoteAddress = '', remotePort = 0, localAddress = '', localPort = 0 } = socket;
-  const remote = { address: addressBytes(plainAddress(remoteAddress)), port: remotePort };
-  const local = { address: addressBytes(plainAddress(localAddress)), port: localPort };
-  return userOfSocket(remote, local) ?? (await listedOwner(socketName(remote), socketName(local)));
+  const [remote, local] = endpointsOf(socket);
+  return userOfSocket(remote, local) ?? (await listedOwner(remote, local));
 }
 
-async function listedOwner(there: string, here: string): Promise<number | 'ended' | null> {
+/** The other end first. */
+export function endpointsOf(socket: Ends): [Endpoint, Endpoint] {
+  const { remoteAddress = '', remotePort = 0, localAddress = '', localPort = 0 } = socket;
+  return [
+    { address: addressBytes(plainAddress(remoteAddress)), port: remotePort },
+    { address: addressBytes(plainAddress(localAddress)), port: localPort },
+  ];
+}
+
+export async function listedOwner(remote: Endpoint, local: Endpoint): Promise<number | 'ended' | null> {
+  const [there, here] = [socketName(remote), socketName(local)];
   let hasList = false;
   let isOpenHere = false;
   for (const file of ['/proc/net/tcp', '/proc/net/tcp6']) {
