@@ -102,18 +102,18 @@ export class Balance {
 
   plan(): void {
     const { state, conditions } = this.#draft;
-    this.#separate();
+    const misplaced = new Set(misplacedTablets(state));
+    this.#separate(misplaced);
     this.#relieveFullNodes();
     // A removal changes what is even.
     if ([...state.nodes.values()].some(({ id, leaving }) => leaving === true && conditions.isAlive(id))) return;
     // Who holds too much is known only when the tablets are in their lanes.
-    if (!this.#straighten()) this.#evenOutReplicas();
+    if (!this.#straighten(misplaced)) this.#evenOutReplicas();
     this.#evenOutLeaders();
   }
 
-  #separate(): void {
+  #separate(misplaced: ReadonlySet<TabletRecord>): void {
     const draft = this.#draft;
-    const misplaced = new Set(misplacedTablets(draft.state));
     const anchors = anchorsAmong(draft.staying, []);
     for (const tablet of [...this.#movable]) {
       // One member always stays where it is, so looking for more zones than this would be in vain at every plan.
@@ -147,10 +147,11 @@ export class Balance {
    * Into the lane of one of its replicas: that which needs the fewest copies, until it has its share. Only tablets that are in one lane
    * count towards that, since the others are yet to move. True while some tablet is on its way, or waits for its turn.
    */
-  #straighten(): boolean {
+  #straighten(misplaced: ReadonlySet<TabletRecord>): boolean {
     const { lanes, loads, state, staying, changes } = this.#draft;
     const crossingsOf = (tablet: TabletRecord): number => lanes.crossings(this.#draft.membersOf(tablet));
-    const crossing = [...this.#movable].filter((tablet) => crossingsOf(tablet) > 0);
+    // One whose replicas have yet to move apart would move twice.
+    const crossing = [...this.#movable].filter((tablet) => !misplaced.has(tablet) && crossingsOf(tablet) > 0);
     if (crossing.length === 0) return false;
     const settled = new Map<NodeId, number>();
     const settle = (tablet: TabletRecord, nodes: readonly NodeId[]): void => {
