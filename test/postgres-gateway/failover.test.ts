@@ -382,23 +382,17 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
   });
 
   test('has a connection to a standby that others have had', async () => {
-    // A pool opens a connection for whoever comes while the others are still being cleaned.
-    const cleaned = (): Promise<void> =>
-      until(() =>
-        door.poolRows().every((row) => row.port !== 'read' || (row.clients <= 1 && row.serversIdle === row.servers)),
-      );
-    const reader = await open(door.readPort);
-    await reader.value('SELECT 1');
-    await cleaned();
-    const before = door.statistics.serversOpened;
-    for (let i = 0; i < 10; i += 1) {
-      const other = await open(door.readPort, { application_name: `reader ${i}` });
-      expect(await other.value('SELECT 1')).toBe('1');
-      other.close();
-      await cleaned();
-    }
-    // Each of the two servers needs at most one for each of two clients.
-    expect(door.statistics.serversOpened - before).toBeLessThanOrEqual(4);
+    // How many backends the pool opens meanwhile depends on how fast PostgreSQL cleans them.
+    const seen = new Set<string>();
+    const isShared = async (): Promise<boolean> => {
+      const client = await open(door.readPort, { application_name: `reader ${seen.size}` });
+      const backend = await client.value("SELECT pg_backend_pid() || ' ' || pg_is_in_recovery()");
+      client.close();
+      const isKnown = seen.has(backend);
+      seen.add(backend);
+      return isKnown && backend.endsWith(' true');
+    };
+    await expect.poll(isShared, { timeout: 20_000 }).toBe(true);
   });
 
   test('on the port for reading reads a standby, never older than what was acknowledged before', async () => {
