@@ -12,7 +12,7 @@ export const PLACEMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'zones-are-not-repaired',
     focus: 'zones',
-    edits: [{ file: `${FOLDER}/balance.ts`, find: 'this.#separate();', replace: '' }],
+    edits: [{ file: `${FOLDER}/balance.ts`, find: 'this.#separate(misplaced);', replace: '' }],
   },
   {
     name: 'removal-only-prefers-room',
