@@ -72,3 +72,16 @@ it('compares only a few times for each key before a large group gives its first'
   // Twice the keys on average; sorting all takes about twenty times.
   expect(comparisons).toBeLessThan(12 * table.size);
 });
+
+it('tells the size of its largest group without making any', () => {
+  const table = new KeyTable();
+  const order = new CellOrder(table);
+  const add = (slot: number, name: number) =>
+    table.add(hashed.of(`\0\0\0\x01${String.fromCharCode(slot >> 8, slot & 0xff)}${name}`));
+  for (let slot = 0; slot < 16_384; slot += 1) add(slot, 0);
+  expect(order.largestGroup).toBeLessThan(100);
+  for (let name = 1; name < 5_000; name += 1) add(77, name);
+  expect(order.largestGroup).toBeGreaterThanOrEqual(5_000);
+  expect(order.largestGroup).toBeLessThan(5_100);
+  expect(order.memoryBytes).toBe(0);
+});

@@ -14,6 +14,10 @@ const PREFIX_BYTES = 6;
 const DEALT_BYTES = 12;
 const GROUP_BYTES = 300;
 const LISTED_BYTES = 64;
+/** Groups share 2 ** this many counters. */
+const COUNTER_BITS = 8;
+/** 2 ** 32 over the golden ratio, which spreads consecutive slots evenly. */
+const SPREAD = 0x9e37_79b1;
 
 /** A key that a scan has passed, with its cell in the table. */
 export interface ListedCell {
@@ -36,16 +40,28 @@ export class CellOrder {
   readonly #byPrefix = new Map<number, Group>();
   readonly #groups = new OrderedCells<Group>();
   #dealt = FIRST_CELL;
-  #largestGroup = 0;
+  #counters: Uint32Array | undefined;
+  #counted = FIRST_CELL;
+  #largestCount = 0;
 
   constructor(table: KeyTable) {
     this.#table = table;
   }
 
-  /** The most keys that a scan may have to sort at once. */
+  /**
+   * The most keys that a scan may have to sort at once, rather more than less. It is asked of every table that is written, so it only
+   * counts: a group for each slot would double what the garbage collector has to mark.
+   */
   get largestGroup(): number {
-    this.#deal();
-    return this.#largestGroup;
+    const table = this.#table;
+    for (; this.#counted < table.end; this.#counted = table.after(this.#counted)) {
+      this.#counters ??= new Uint32Array(2 ** COUNTER_BITS);
+      const at = Math.imul(table.prefix(this.#counted, PREFIX_BYTES), SPREAD) >>> (32 - COUNTER_BITS);
+      const count = (this.#counters[at] as number) + 1;
+      this.#counters[at] = count;
+      if (count > this.#largestCount) this.#largestCount = count;
+    }
+    return this.#largestCount;
   }
 
   /** Gives the cells of [lo, hi) one by one, then null. Valid until the next key is added or unlisted. */
@@ -143,7 +159,7 @@ export class CellOrder {
         this.#groups.add(group);
         this.memoryBytes += GROUP_BYTES;
       }
-      this.#largestGroup = Math.max(this.#largestGroup, group.cells.push(cell));
+      group.cells.push(cell);
       this.memoryBytes += DEALT_BYTES;
     }
   }
