@@ -22,6 +22,7 @@ export const MODELS = [
   'sim/many-processes.slow.test.ts',
   'sim/processes.slow.test.ts',
   'sim/simulator.slow.test.ts',
+  'src/cluster/placement/many-nodes.slow.test.ts',
   'src/cluster/placement/planner.slow.test.ts',
   'src/pg/group/group-model.slow.test.ts',
 ];
@@ -55,6 +56,7 @@ const ALWAYS = inFolders({
 /** They need other people's programs or old releases, or take long. */
 const RELEASE = inFolders({
   sim: 'many-processes.slow simulator.slow',
+  'src/cluster/placement': 'many-nodes.slow',
   'test/backup': 'distance full-bucket histories',
   'test/cluster': 'addresses growth repeated-writes sites',
   'test/cql': 'drivers gocql python',

@@ -10,5 +10,8 @@ export function isReplicationFactor(value: unknown): value is number {
 
 /** The replicas that a tablet should have now: the factor, as far as there are machines for it, or were. */
 export function replicasWanted({ cluster, nodes }: Metadata, { replicas, vacant = 0 }: TabletRecord): number {
-  return Math.min(cluster?.replicationFactor ?? 0, Math.max(countMachines(nodes.values()), replicas.length + vacant));
+  const factor = cluster?.replicationFactor ?? 0;
+  const promised = replicas.length + vacant;
+  // Every plan asks this of every tablet, and counting walks all nodes.
+  return promised >= factor ? factor : Math.min(factor, Math.max(countMachines(nodes.values()), promised));
 }
