@@ -137,7 +137,7 @@ export function trustOf(trust: AdminTrust | undefined, posture: Posture): AdminT
   return posture === 'open' || posture === 'trial' ? 'loopback' : 'owner';
 }
 
-/** Finding an owner reads the list of all sockets of the machine. */
+/** Finding an owner may read the list of all sockets of the machine. */
 const ownSockets = new WeakMap<Socket, boolean>();
 
 async function isTrusted(socket: Socket, access: RouteAccess, trust: AdminTrust): Promise<boolean> {

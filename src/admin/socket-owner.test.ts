@@ -1,10 +1,10 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { userOfSocket } from './socket-diagnosis.ts';
-import { endpointsOf, listedOwner, ownerOfPeer } from './socket-owner.ts';
+import { accountOfPeer, endpointsOf, listedOwner, ownerOfPeer } from './socket-owner.ts';
 
 const PROGRAM = `
   const socket = require('node:net').connect({ host: process.argv[1], port: Number(process.argv[2]) });
@@ -64,3 +64,33 @@ test('who has sent a request and closed the connection does not pass for root', 
   socket.destroy();
   server.close();
 });
+
+test('a socket that has forgotten its own address is not taken for one that listens at the port of its peer', async () => {
+  const server = createServer().listen(0, '::1');
+  await once(server, 'listening');
+  const remotePort = (server.address() as AddressInfo).port;
+  expect(await accountOfPeer({ remoteAddress: '::1', remotePort })).toBe('ended');
+  server.close();
+});
+
+const AS_NOBODY = ['--user', '--map-user=65534'];
+const TELLS_ACCOUNT = `
+  const { accountOfPeer } = await import(process.argv[1]);
+  const server = (await import('node:net')).createServer(async (socket) => {
+    console.log(await accountOfPeer(socket));
+    process.exit();
+  });
+  server.listen(0, '127.0.0.1', () => console.log(String(server.address().port)));
+`;
+
+test.runIf(process.getuid?.() === 0 && spawnSync('unshare', [...AS_NOBODY, 'true']).status === 0)(
+  'a node that runs as nobody does not take a user from outside its namespace for itself',
+  async () => {
+    const source = new URL('socket-owner.ts', import.meta.url).href;
+    const node = spawn('unshare', [...AS_NOBODY, process.execPath, '--input-type=module', '-e', TELLS_ACCOUNT, source]);
+    onTestFinished(() => void node.kill());
+    const nextLine = async (): Promise<string> => String(await once(node.stdout, 'data')).trim();
+    spawn(process.execPath, ['-e', PROGRAM, '127.0.0.1', await nextLine()], { uid: 1_234, stdio: 'ignore' });
+    expect(await nextLine()).toBe('other');
+  },
+);

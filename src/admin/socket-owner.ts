@@ -18,6 +18,10 @@ const INODE = 9;
 const ESTABLISHED = '01';
 /** Before an address of IPv4 where the socket takes both. */
 const MAPPED = '0000000000000000FFFF0000';
+const MAPS_ALL_USERS = /^\s*0\s+0\s+4294967295\s*$/;
+const NOBODY = 65_534;
+
+let unmappedUser: Promise<number | null> | undefined;
 
 /**
  * `own`: root or this process's account, which can both read the node's data folder anyway. `ended`: the connection is over, so its other
@@ -33,12 +37,22 @@ export async function accountOfPeer(socket: Ends): Promise<PeerAccount> {
   let owner = await ownerOfPeer(ends);
   if (typeof owner !== 'number') owner = await ownerOfPeer(ends);
   if (owner === 'ended') return owner;
-  return owner === 0 || owner === process.getuid?.() ? 'own' : 'other';
+  if (owner === 0) return 'own';
+  unmappedUser ??= readUnmappedUser();
+  return owner === process.getuid?.() && owner !== (await unmappedUser) ? 'own' : 'other';
+}
+
+/** Within a user namespace, Linux gives one number to all users that have none there (user_namespaces(7)). Null if each has its own. */
+async function readUnmappedUser(): Promise<number | null> {
+  if (MAPS_ALL_USERS.test(await textOf('/proc/self/uid_map'))) return null;
+  return Number((await textOf('/proc/sys/kernel/overflowuid')) || NOBODY);
 }
 
 /** The user's number; null when the connection may be open, but its other end is not to be found. */
 export async function ownerOfPeer(socket: Ends): Promise<number | 'ended' | null> {
   const [remote, local] = endpointsOf(socket);
+  // A closed socket has no ports, and a question for port 0 would find one that listens.
+  if (remote.port === 0 || local.port === 0) return 'ended';
   return userOfSocket(remote, local) ?? (await listedOwner(remote, local));
 }
 
@@ -56,7 +70,7 @@ export async function listedOwner(remote: Endpoint, local: Endpoint): Promise<nu
   let hasList = false;
   let isOpenHere = false;
   for (const file of ['/proc/net/tcp', '/proc/net/tcp6']) {
-    const list = await readFile(file, 'latin1').catch(() => '');
+    const list = await textOf(file);
     // Its heading has no colon.
     hasList ||= list.includes(':');
     for (const line of list.split('\n')) {
@@ -68,6 +82,11 @@ export async function listedOwner(remote: Endpoint, local: Endpoint): Promise<nu
     }
   }
   return hasList && !isOpenHere ? 'ended' : null;
+}
+
+/** Empty if it cannot be read. */
+function textOf(file: string): Promise<string> {
+  return readFile(file, 'latin1').catch(() => '');
 }
 
 /** As the files name it: words of 32 bits in the order of this machine, in hexadecimal digits. */
