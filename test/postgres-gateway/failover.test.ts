@@ -1,8 +1,10 @@
 import { connect } from 'node:net';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway, TestNodes } from '../../src/doors/postgres/gateway.test-support.ts';
-import { cancelRequest } from '../../src/doors/postgres/protocol/messages.ts';
+import { PoolFunctions } from '../../src/doors/postgres/pool/pool-functions.ts';
+import { Client } from '../../src/doors/postgres/protocol/codes.ts';
+import { cancelRequest, message } from '../../src/doors/postgres/protocol/messages.ts';
 import {
   ask,
   bind,
@@ -381,18 +383,24 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     expect(await client.ask(ask('SELECT 1'))).toBe('TDCZ');
   });
 
-  test('has a connection to a standby that others have had', async () => {
-    // How many backends the pool opens meanwhile depends on how fast PostgreSQL cleans them.
-    const seen = new Set<string>();
-    const isShared = async (): Promise<boolean> => {
-      const client = await open(door.readPort, { application_name: `reader ${seen.size}` });
-      const backend = await client.value("SELECT pg_backend_pid() || ' ' || pg_is_in_recovery()");
-      client.close();
-      const isKnown = seen.has(backend);
-      seen.add(backend);
-      return isKnown && backend.endsWith(' true');
-    };
-    await expect.poll(isShared, { timeout: 20_000 }).toBe(true);
+  test.each([
+    ['with Terminate', message(Client.terminate)],
+    ['without a word', Buffer.alloc(0)],
+  ])('has the backend of a reader that has left %s while functions were surveyed there', async (_, lastWords) => {
+    const isDue = vi.spyOn(PoolFunctions.prototype, 'isDue', 'get').mockReturnValue(true);
+    onTestFinished(() => isDue.mockRestore());
+    // A pool opens a connection for whoever comes while the others are still being cleaned.
+    const isAtRest = (): boolean =>
+      door.poolRows().every((row) => row.port !== 'read' || (row.clients === 0 && row.serversIdle === row.servers));
+    const backends = new Set<string>();
+    for (let i = 0; i < 10; i += 1) {
+      await until(isAtRest);
+      const client = await open(door.readPort, { application_name: `reader ${i}` });
+      backends.add(await client.value('SELECT pg_backend_pid()'));
+      client.socket.end(lastWords);
+    }
+    // The primary serves a read for which the standby is late.
+    expect(backends.size).toBeLessThanOrEqual(2);
   });
 
   test('on the port for reading reads a standby, never older than what was acknowledged before', async () => {

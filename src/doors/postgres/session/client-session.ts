@@ -105,7 +105,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   #pinReason: PinReason | null = null;
   /** When the request that runs was first taken; 0 while there is none. */
   #requestAt_ms = 0;
-  /** The client has said goodbye and gone. As in PostgreSQL, what it has sent before is still run. */
+  /** The client has gone, with a goodbye or with nothing left to run. As in PostgreSQL, what it has sent before is still run. */
   #isLeaving = false;
   wasKeptReadOnly = false;
 
@@ -181,7 +181,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   run(first: Buffer, connection: ServerConnection | null): void {
     const socket = this.#socket;
     const { input } = this;
-    const ended = (): void => (input.endsWithTerminate ? this.leave() : this.destroy());
+    const ended = (): void => (input.endsWithTerminate || this.#onlySettles ? this.leave() : this.destroy());
     linkOf(socket);
     socket.on('data', (chunk: Buffer) => input.received(chunk));
     for (const event of ['error', 'end', 'close']) socket.on(event, ended);
@@ -195,6 +195,11 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     }
     if (first.length > 0) input.received(first);
     socket.resume();
+  }
+
+  /** Nothing of the client runs or waits. To end now would cost the backend, and a survey that is cut off falls to the next client. */
+  get #onlySettles(): boolean {
+    return this.machine.phase === 'settling' && !this.input.isWaiting;
   }
 
   // --- from the client
