@@ -224,6 +224,11 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'a sixth of the memory budget; an element counts as about 250 bytes and four times its value',
       '`The collections of a row need more than`, and nothing is changed',
     ],
+    [
+      'the elements that one write copies into a view, or removes one at a time',
+      'the same',
+      '`The collections that the write has to copy`',
+    ],
     ['the values of one write', bytes(WRITE_BYTES_MAX)],
     ['a partition key', bytes(KEY_VALUE_BYTES_MAX)],
     [

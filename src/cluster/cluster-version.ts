@@ -27,6 +27,7 @@ import type { ClusterView } from './view.ts';
  *  - Pages of hashes, sets and sorted sets (doors/redis/collections/page-layout.ts), in which a node of 0.6 would find no members.
  *  - Strings in pieces of 2 KiB and 2 MiB, which a node of 0.6 reads, but would cut anew at a change, and fill their gaps.
  *  - The picks of a CQL read (`RowRead.picks`), which a leader of 0.6 would refuse.
+ *  - Ranges in the parcels of materialized views (doors/cql/routing/views/queue.ts), which a leader of 0.6 would store as values.
  *  - A fifth argument of `@IMPORT`, with the producers of a stream, which a leader of 0.6 would refuse.
  *  - Renewals of a backup's claim under new names (backup/repository/writer-lease.ts), whose end a backup of 0.6 would never see.
  *  - The order to a leader to begin the GROUPBY of an aggregation (doors/redis/search/aggregate/reduction.ts).

@@ -153,6 +153,37 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
       expect(await survives(() => rowsOf(text, 0))).toEqual(unpaged);
     });
 
+    test('a collection larger than the heap gets an index and a view, and is replaced and deleted', {
+      timeout: LOAD_MS,
+    }, async () => {
+      const ROW = 'WHERE k = 1 AND c = 1';
+      const value = 'x'.repeat(20_000);
+      const fill = async (): Promise<void> => {
+        for (const write of upTo(500)) {
+          const elements = upTo(30).map((at) => `${30 * write + at}: '${value}'`);
+          await client.execute(`UPDATE ks.kept SET m = m + {${elements}} ${ROW}`);
+        }
+      };
+      const run = (text: string) => survives(() => rowsOf(text, 0));
+      await client.execute('CREATE TABLE ks.kept (k int, c int, n int, m map<int, text>, PRIMARY KEY (k, c))');
+      await client.execute(`UPDATE ks.kept SET n = 1 ${ROW}`);
+      await fill();
+      expect(await run('SELECT m FROM ks.kept WHERE k = 1 ORDER BY c DESC')).toEqual(REFUSED);
+      await client.execute('CREATE INDEX ON ks.kept (m)');
+      await client.execute(
+        'CREATE MATERIALIZED VIEW ks.by_n AS SELECT * FROM ks.kept WHERE n IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (n, k, c)',
+      );
+      await survives(() =>
+        expect.poll(() => rowsOf('SELECT * FROM system.built_views', 0), { timeout: LINE_MS }).toBe(1),
+      );
+      expect(await run(`UPDATE ks.kept SET n = 2 ${ROW}`)).toEqual(REFUSED);
+      expect(await run(`UPDATE ks.kept SET m = {1: 'one'} ${ROW}`)).toBeFalsy();
+      expect(await run('SELECT * FROM ks.by_n')).toBe(1);
+      await fill();
+      expect(await run(`DELETE FROM ks.kept ${ROW}`)).toBeFalsy();
+      expect(await run('SELECT * FROM ks.by_n')).toBe(0);
+    });
+
     test('forty long pages at once', { timeout: 5 * DEADLINE_MS }, async () => {
       const all = () => Promise.all(upTo(40).map(() => rowsOf('SELECT v FROM ks.t LIMIT 1500', 5_000)));
       expect(new Set(await survives(all))).toEqual(new Set([1_500]));

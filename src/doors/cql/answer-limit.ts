@@ -26,13 +26,21 @@ export const answerLimit = {
   },
 };
 
-/** For the elements of one row, which is read whole. */
+/** For the elements of one row, which is read whole, and for those that one write holds (rows/holding.ts). */
 export const rowLimit = {
   bytes_max: GATHERED_BYTES_MAX,
 
   refusal(): CqlError {
     return invalidRequest(
       `The collections of a row need more than the ${bytesText(this.bytes_max)} of memory that one statement may use; nothing was changed. Name single elements or other columns, or give the nodes more memory`,
+    );
+  },
+
+  /** `isPart`: of a logged batch over several tablets, whose other parts are done. */
+  writeRefusal(isPart: boolean): CqlError {
+    const effect = isPart ? 'the statements of the batch for that tablet were left out' : 'nothing was changed';
+    return invalidRequest(
+      `The collections that the write has to copy into a view, or to remove one element at a time, need more than the ${bytesText(this.bytes_max)} of memory that one statement may use; ${effect}. First delete the collection without USING TIMESTAMP, or remove elements in parts, or give the nodes more memory`,
     );
   },
 };

@@ -1,9 +1,14 @@
 /** Answers that are larger than the memory that one may take, or that all may take together. The limits are lowered to match. */
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
+import { TABLE_SPACE_FIRST } from '../../../cluster/routing/key-spaces.ts';
+import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { answerShare, LastingGathering } from '../../common/gathering.ts';
 import { answerLimit, rowLimit } from '../answer-limit.ts';
+import { RowOperation } from '../routing/row-operation.ts';
+import { spaceOfKey } from '../rows/layout.ts';
 import { PAGE_BYTES_MAX } from '../rows/read.ts';
+import { ElementList } from '../rows/row-view.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
 import { type Page, rowsOf, type WireClient } from './wire-client.test-support.ts';
 
@@ -169,5 +174,181 @@ describe.each([1, 3])('on %i nodes', (nodes) => {
     ])
       expect((await client.query(text))[0]).toMatch(/^error 2200 .*collections of a row need more/);
     expect(rowsOf(await client.query('SELECT n, m[7] FROM wide WHERE k = 1'))).toEqual(['= 1 | 7']);
+  });
+});
+
+describe('a collection that does not fit, with indexes and views', { timeout: 120_000 }, () => {
+  const ELEMENTS = 1_000;
+  /** About 350 elements. */
+  const LIMIT_BYTES = 100_000;
+  const PATIENCE = { timeout: 100_000 };
+  const HUGE = 'WHERE k = 1 AND c = 1';
+  const TOO_MUCH = /^error 2200 .*copy into a view.*nothing was changed. First delete the collection/;
+  let door: TestDoor;
+  let client: WireClient;
+  let held_max = 0;
+  let written_max = 0;
+
+  const rows = async (text: string): Promise<string[]> => rowsOf(await client.query(text)).toSorted();
+  const storedKeys = (): number =>
+    door.rig
+      .entries()
+      .keys()
+      .filter((key) => spaceOfKey(key) >= TABLE_SPACE_FIRST)
+      .toArray().length;
+
+  async function derive(): Promise<void> {
+    const view = 'AS SELECT * FROM t WHERE k IS NOT NULL AND c IS NOT NULL';
+    await client.run(
+      'CREATE INDEX ON t (m)',
+      'CREATE INDEX ON t (KEYS(m))',
+      `CREATE MATERIALIZED VIEW by_c ${view} PRIMARY KEY (c, k)`,
+      `CREATE MATERIALIZED VIEW by_n ${view} AND n IS NOT NULL PRIMARY KEY (n, k, c)`,
+    );
+    for (const [table, count] of [
+      ['"IndexInfo"', 2],
+      ['built_views', 2],
+    ] as const)
+      await expect.poll(() => rows(`SELECT * FROM system.${table}`), PATIENCE).toHaveLength(count);
+  }
+
+  /** In ten writes, each of which has every tenth element. */
+  async function fill(using = (_write: number): string => ''): Promise<void> {
+    for (const write of upTo(10)) {
+      const elements = upTo(ELEMENTS / 10).map((i) => `${10 * i + write}: ${-10 * i - write}`);
+      await client.run(`UPDATE t ${using(write)} SET m = m + {${elements}} ${HUGE}`);
+    }
+    [held_max, written_max] = [0, 0];
+  }
+
+  /** `left`: `c | n` of each row. Waits until nothing is stored but these, the elements, and their entries. */
+  async function expectAgreement(left: readonly string[], elements: number): Promise<void> {
+    const keyed = left.filter((row) => !row.endsWith('null')).length;
+    const keys = 2 * left.length + keyed + (keyed > 0 ? 5 : 4) * elements;
+    await expect.poll(storedKeys, PATIENCE).toBe(keys);
+    expect(held_max).toBeLessThan(ELEMENTS / 2);
+    rowLimit.bytes_max = usual.row;
+    expect(await rows('SELECT c, n FROM t')).toEqual(left.map((row) => `= ${row}`));
+    const columns = 'SELECT k, c, n, m FROM';
+    expect(await rows(`${columns} by_c`)).toEqual(await rows(`${columns} t`));
+    expect(await rows(`${columns} by_n`)).toEqual(await rows(`${columns} t WHERE n > 0 ALLOW FILTERING`));
+    for (const key of [0, 7, ELEMENTS - 1]) {
+      const expected = await rows(`SELECT c FROM t WHERE m[${key}] = ${-key} ALLOW FILTERING`);
+      expect(await rows(`SELECT c FROM t WHERE m CONTAINS ${-key}`)).toEqual(expected);
+      expect(await rows(`SELECT c FROM t WHERE m CONTAINS KEY ${key}`)).toEqual(expected);
+    }
+  }
+
+  beforeEach(async () => {
+    door = await startDoor(4, undefined, 2);
+    client = await door.connect();
+    await client.run(
+      "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+      'USE ks',
+      'CREATE TABLE t (k int, c int, n int, m map<int, int>, PRIMARY KEY (k, c))',
+      `UPDATE t SET n = 2 ${HUGE}`,
+    );
+    rowLimit.bytes_max = LIMIT_BYTES;
+    const { add } = ElementList.prototype;
+    vi.spyOn(ElementList.prototype, 'add').mockImplementation(function (this: ElementList, ...element) {
+      add.apply(this, element);
+      held_max = Math.max(held_max, this.count);
+    });
+    const spies = [vi.spyOn(LeaderTransaction.prototype, 'put'), vi.spyOn(LeaderTransaction.prototype, 'delete')];
+    const { execute } = RowOperation.prototype;
+    vi.spyOn(RowOperation.prototype, 'execute').mockImplementation(function (this: RowOperation, transaction) {
+      for (const spy of spies) spy.mockClear();
+      execute.call(this, transaction);
+      if (this.command.kind === 'views') return;
+      written_max = Math.max(written_max, ...spies.map(({ mock }) => mock.calls.length));
+    });
+  }, 120_000);
+
+  afterEach(() => {
+    rowLimit.bytes_max = usual.row;
+    vi.restoreAllMocks();
+    return door.stop();
+  });
+
+  it('they are built in pieces', async () => {
+    await fill();
+    await derive();
+    await expectAgreement(['1 | 2'], ELEMENTS);
+  });
+
+  it.each([
+    [`DELETE FROM t ${HUGE}`, [], 0],
+    ['DELETE FROM t WHERE k = 1', [], 0],
+    [`DELETE m FROM t ${HUGE}`, ['1 | 2'], 0],
+    [`UPDATE t SET m = {7: -7} ${HUGE}`, ['1 | 2'], 1],
+    ['INSERT INTO t (k, c, n, m) VALUES (1, 1, 3, {7: -7})', ['1 | 3'], 1],
+    [`DELETE n FROM t ${HUGE}`, ['1 | null'], ELEMENTS],
+    [`UPDATE t SET n = 2 ${HUGE}`, ['1 | 2'], ELEMENTS],
+  ])('%s writes few keys', async (text, left, elements) => {
+    await derive();
+    await fill();
+    await client.run(text);
+    expect(written_max).toBeLessThan(ELEMENTS / 10);
+    await expectAgreement(left, elements);
+  });
+
+  it('a batch that deletes the row is done as a whole, in one tablet or in several', async () => {
+    await derive();
+    await fill();
+    const updates = upTo(6).map((k) => `UPDATE t SET n = 5 WHERE k = ${k} AND c = 0;`);
+    await client.run(`BEGIN BATCH ${updates.join(' ')} DELETE FROM t ${HUGE}; APPLY BATCH`);
+    await expectAgreement(
+      updates.map(() => '0 | 5'),
+      0,
+    );
+  });
+
+  it.each([`UPDATE t SET n = 3 ${HUGE}`, `DELETE FROM t USING TIMESTAMP 4 ${HUGE}`])(
+    'a batch with %s is refused as a whole',
+    async (text) => {
+      await derive();
+      await fill((write) => `USING TIMESTAMP ${write}`);
+      const lines = await client.query(`BEGIN BATCH UPDATE t SET n = 5 WHERE k = 1 AND c = 0; ${text}; APPLY BATCH`);
+      expect(lines[0]).toMatch(TOO_MUCH);
+      await expectAgreement(['1 | 2'], ELEMENTS);
+    },
+  );
+
+  it('the background finishes a deletion that spares every other element', async () => {
+    await derive();
+    await fill((write) => `USING TIMESTAMP ${write % 2 === 0 ? 1 : 3}`);
+    await client.run('DELETE FROM t USING TIMESTAMP 2 WHERE k = 1');
+    const stale = async (): Promise<string[]> => rows(`SELECT m[${ELEMENTS - 2}] FROM by_c ${HUGE}`);
+    await expect.poll(stale, PATIENCE).toEqual(['= null']);
+    expect(await rows(`SELECT m[0], m[1], m[${ELEMENTS - 1}] FROM by_c ${HUGE}`)).toEqual([
+      `= null | -1 | ${1 - ELEMENTS}`,
+    ]);
+    await client.run(`DELETE m FROM t ${HUGE}`);
+    await expectAgreement(['1 | 2'], 0);
+  });
+
+  it('its elements expire in pieces', async () => {
+    await derive();
+    await fill(() => 'USING TTL 1000');
+    door.clock.offset_ms += 2_000_000;
+    await expectAgreement(['1 | 2'], 0);
+  });
+
+  it('its row leaves a view when the column in the key expires', async () => {
+    await derive();
+    await client.run(`UPDATE t USING TTL 1000 SET n = 2 ${HUGE}`);
+    await fill();
+    door.clock.offset_ms += 2_000_000;
+    await expectAgreement(['1 | null'], ELEMENTS);
+  });
+
+  it('no range is sent to a view while a node of 0.6 might get it', async () => {
+    await derive();
+    await fill();
+    door.rig.upgrade = { from: ClusterVersion.v0_6, waitsFor: ['n2'], older: ['n2'] };
+    door.rig.version += 1;
+    expect((await client.query(`DELETE FROM t ${HUGE}`))[0]).toMatch(TOO_MUCH);
+    await client.run('DELETE FROM t WHERE k = 1');
+    await expectAgreement([], 0);
   });
 });

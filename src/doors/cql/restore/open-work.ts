@@ -15,6 +15,7 @@ import { applyDelivery, filledQueues, oldestParcels, sharesOf } from '../routing
 import { QueuingTransaction } from '../routing/views/queuing-transaction.ts';
 import { AGE_UNKNOWN, type BatchPart } from '../rows/commands.ts';
 import { DeferredDeletions } from '../rows/deferred-deletions.ts';
+import { UNLIMITED } from '../rows/holding.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
 import { userKeyspacesOf } from '../schema/schema-registry.ts';
@@ -37,7 +38,7 @@ export function finishOpenWork(state: SealedState, schema: SectionContent): void
 
 function finishBatches(state: SealedState, log: number, tables: TablesBySpace): void {
   const firstSlot = (slot: number): number => firstSlotIn(state, slot);
-  const context = { slots: { firstSlot, rootOf: firstSlot }, requireSchema: () => undefined };
+  const context = { slots: { firstSlot, rootOf: firstSlot }, requireSchema: () => undefined, viewsTakeRanges: true };
   for (const { id, value } of openBatches(state.begin(), log, Number.POSITIVE_INFINITY)) {
     const { parts, logged_ms } = decodeParts(value);
     const writes = parts.flatMap(({ index, command }) => {
@@ -66,7 +67,8 @@ function finishPart(transaction: Transaction, part: BatchPart, slotFirst: number
   // No client waits behind this transaction, so it defers no deletion.
   rows.keysLeft = Number.POSITIVE_INFINITY;
   try {
-    doPart(rows, part, slotFirst);
+    // Nothing could be taken back here.
+    doPart(rows, part, slotFirst, undefined, UNLIMITED);
   } catch (error) {
     // Its tablet would have refused this part too.
     if (!(error instanceof CqlError)) throw error;

@@ -1,6 +1,7 @@
 /**
  * Builds indexes over rows that were there before them, and looks for entries that stand for nothing any more after deletions that were
- * too large to take them along, and could not be deferred.
+ * too large to take them along, and could not be deferred. The entries of a collection that is larger than a piece are left
+ * alone: to tell which are stale, it would have to be read again for every few of them.
  *
  * Building: first the tablet's leaders are bound to the schema that has the index, so that every later write keeps it; then the rows are
  * walked through, and entries put for what is stored. Entries are put twice without harm, so a new leader begins again.
@@ -12,15 +13,17 @@ import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import type { Budget } from '../../common/budget.ts';
+import { CHECK_BEGUN } from '../rows/expiry.ts';
+import { Holding } from '../rows/holding.ts';
 import { rowOfEntry } from '../rows/index-entries.ts';
 import { IndexKeeper } from '../rows/index-keeper.ts';
-import { partitionEnd, slotOfKey } from '../rows/layout.ts';
+import { slotOfKey } from '../rows/layout.ts';
 import { indexWorkHead, indexWorkKey, tabletHead } from '../rows/tablet-keys.ts';
 import type { Index, Table } from '../schema/model.ts';
 import { touchesSlots } from '../schema/slot-ranges.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowServices } from './row-services.ts';
-import { KEYS_AT_A_TIME, walkRows } from './row-walk.ts';
+import { type BuildPlace, buildRows, KEYS_AT_A_TIME } from './row-walk.ts';
 
 const AFTER_WRITE_MS = 1_000;
 const CHECKS_MAX = threshold('cql.indexSweep.checks', 16);
@@ -30,7 +33,7 @@ interface Work {
   readonly table: Table;
   readonly index: Index;
   /** Where the next piece begins. */
-  from: ByteKey;
+  at: BuildPlace;
 }
 
 export class IndexSweep implements Sweep {
@@ -39,8 +42,11 @@ export class IndexSweep implements Sweep {
   readonly #built: (spaces: readonly number[], tablet: TabletRange) => void;
   readonly #told = new Set<number>();
   readonly #keeper = new IndexKeeper();
+  readonly #holding = new Holding('left');
+  /** The rows that the check under way has found too large. */
+  readonly #large = new Set<ByteKey>();
   #work: Work | undefined;
-  #next: ByteKey | undefined;
+  #next: BuildPlace | undefined;
   #isEnded = false;
 
   constructor(
@@ -65,7 +71,7 @@ export class IndexSweep implements Sweep {
     if (work === undefined) return;
     if (work.kind === 'build') this.#build(transaction, work, budget);
     else {
-      do this.#check(transaction, { ...work, from: this.#next ?? work.from }, budget);
+      do this.#check(transaction, { ...work, at: this.#next ?? work.at }, budget);
       while (!this.#isEnded && !budget.isSpent);
     }
   }
@@ -78,7 +84,7 @@ export class IndexSweep implements Sweep {
       return false;
     }
     if (this.#next !== undefined) {
-      work.from = this.#next;
+      work.at = this.#next;
       return true;
     }
     if (this.#isEnded && work.kind === 'build') {
@@ -134,41 +140,52 @@ export class IndexSweep implements Sweep {
       known.index.space === index.space &&
       known.table.space === table.space
     ) {
-      return { kind, table, index, from: known.from };
+      return { kind, table, index, at: known.at };
     }
-    return { kind, table, index, from };
+    return { kind, table, index, at: { from } };
   }
 
-  #build(transaction: Transaction, { table, index, from }: Work, budget: Budget): void {
+  #build(transaction: Transaction, { table, index, at }: Work, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
     this.#services.requireSchema(transaction, slotFirst);
-    const next = walkRows(transaction, from, afterPrefix(tabletHead(table.space, slotLast)), budget, (key) =>
-      this.#keeper.build(transaction, { key, table, slotFirst }, index.space),
+    const next = buildRows(transaction, at, afterPrefix(tabletHead(table.space, slotLast)), budget, (key, rest) =>
+      this.#keeper.build(transaction, { key, table, slotFirst, holding: this.#holding }, index.space, rest),
     );
     this.#endPiece(next);
   }
 
-  #check(transaction: Transaction, { table, index, from }: Work, budget: Budget): void {
+  #check(transaction: Transaction, { table, index, at: { from } }: Work, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
+    const head = tabletHead(index.space, slotFirst);
+    const request = indexWorkKey(slotFirst, index.space);
+    if (from === head) {
+      this.#large.clear();
+      transaction.put(request, CHECK_BEGUN);
+    }
     const entries: { key: ByteKey; row: ByteKey }[] = [];
-    transaction.scan(from, afterPrefix(tabletHead(index.space, slotFirst)), false, (key, value) => {
+    transaction.scan(from, afterPrefix(head), false, (key, value) => {
       entries.push({ key, row: rowOfEntry(table, key, value) });
       return entries.length < KEYS_AT_A_TIME.value;
     });
-    for (const { key, row } of entries) {
+    for (const [row, own] of Map.groupBy(entries, (entry) => entry.row)) {
       // Left by a division, and removed with the rest of that (sections/tidy.ts).
-      if (slotOfKey(row) > slotLast) continue;
-      const partition = row.slice(0, partitionEnd(table, row));
-      const there = this.#keeper.entriesOf(transaction, { key: row, table, slotFirst }, partition);
-      if (!there.has(key)) transaction.delete(key);
+      if (slotOfKey(row) > slotLast || this.#large.has(row)) continue;
+      const there = this.#keeper.pieceOf(
+        transaction,
+        { key: row, table, slotFirst, holding: this.#holding },
+        index.space,
+      );
+      if (there.next !== undefined) this.#large.add(row);
+      else for (const { key } of own) if (!there.entries.has(key)) transaction.delete(key);
     }
     budget.spend(entries.length);
     const last = entries[KEYS_AT_A_TIME.value - 1];
-    this.#endPiece(last === undefined ? undefined : `${last.key}\x00`);
-    if (this.#isEnded) transaction.delete(indexWorkKey(slotFirst, index.space));
+    this.#endPiece(last && { from: `${last.key}\x00` });
+    // A request that has come meanwhile may be about entries that were passed.
+    if (this.#isEnded && transaction.get(request)?.equals(CHECK_BEGUN) === true) transaction.delete(request);
   }
 
-  #endPiece(next: ByteKey | undefined): void {
+  #endPiece(next: BuildPlace | undefined): void {
     this.#next = next;
     this.#isEnded = next === undefined;
   }

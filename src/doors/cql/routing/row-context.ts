@@ -64,6 +64,8 @@ export interface RowContext extends LeaderAccess {
     carry(queued: readonly Queued[], waiter: ViewWaiter): void;
     awaitDeletion(source: number, id: ByteKey, waiter: ViewWaiter): void;
   };
+  /** Every node understands a range in a parcel (views/queue.ts). */
+  readonly viewsTakeRanges: boolean;
   readonly deferrals: Deferrals;
   readonly partitionQueues: PartitionQueues;
   /** By the first slot of the section. */

@@ -15,6 +15,7 @@ import {
   type Transaction,
 } from '../../../tablet/operation.ts';
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
+import { rowLimit } from '../answer-limit.ts';
 import {
   CqlError,
   changedMeanwhile,
@@ -25,6 +26,7 @@ import {
   type WriteType,
 } from '../errors.ts';
 import type { BatchPart, BatchWrite, RowCommand, RowPage, RowWrite, WriteResult } from '../rows/commands.ts';
+import { HOLDS_TOO_MUCH } from '../rows/holding.ts';
 import { leaderStamp } from '../rows/leader-stamp.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { readRows } from '../rows/read.ts';
@@ -263,7 +265,10 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
    */
   #takeBack(error: unknown): never {
     if (error instanceof RefusedError) {
-      this.error = invalidRequest('The write is too large for one entry of the log');
+      this.error =
+        error === HOLDS_TOO_MUCH
+          ? rowLimit.writeRefusal(this.command.kind === 'part')
+          : invalidRequest('The write is too large for one entry of the log');
       throw error;
     }
     this.error = this.#services.defect(error, this.command);

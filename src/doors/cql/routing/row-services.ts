@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId, Router } from '../../../cluster/view.ts';
 import { OldKeyGate } from '../../../migrations/cql/old-key-gate.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
@@ -84,6 +85,10 @@ export class RowServices implements RowContext {
     this.hotPartitions = new HotPartitions(clock);
     this.#forwarder = new Forwarder(this);
     this.#logger = logger;
+  }
+
+  get viewsTakeRanges(): boolean {
+    return hasVersion(this.router.view(), ClusterVersion.v0_7);
   }
 
   /** Begins to answer commands of other nodes. */

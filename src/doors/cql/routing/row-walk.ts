@@ -35,3 +35,31 @@ export function walkRows(
   }
   return from;
 }
+
+/** How far the building of an index or view has got. */
+export interface BuildPlace {
+  readonly from: ByteKey;
+  /** The row before `from`, if its elements from this key on are still to come. */
+  readonly rest?: { readonly row: ByteKey; readonly from: ByteKey } | undefined;
+}
+
+/** As `walkRows`, where `build` may take only a piece of a row's elements, and returns where the next piece begins. */
+export function buildRows(
+  transaction: Transaction,
+  start: BuildPlace,
+  end: ByteKey,
+  budget: Pick<Budget, 'spend'>,
+  build: (row: ByteKey, from?: ByteKey) => ByteKey | undefined,
+): BuildPlace | undefined {
+  let { rest } = start;
+  const visit = (row: ByteKey, from?: ByteKey): void => {
+    const next = build(row, from);
+    rest = next === undefined ? undefined : { row, from: next };
+  };
+  if (rest !== undefined) {
+    visit(rest.row, rest.from);
+    return { from: start.from, rest };
+  }
+  const from = walkRows(transaction, start.from, end, { spend: () => budget.spend() && rest === undefined }, visit);
+  return from === undefined ? undefined : { from, rest };
+}

@@ -9,8 +9,10 @@ import type { DataType } from '../types/data-type.ts';
 import { plainSpelling } from '../types/decimal-scales.ts';
 import { encodeKeyPart } from '../types/key-format.ts';
 import type { CollectionChange, PutElements, Stamp } from './commands.ts';
-import { boundedPart, elementPrefix } from './layout.ts';
+import { type Holding, UNLIMITED } from './holding.ts';
+import { boundedPart, elementPrefix, elementRange } from './layout.ts';
 import { findValues, freePlace, type ListPlaces, placeKey } from './list-places.ts';
+import { removeElements } from './remove-elements.ts';
 import {
   elementEnd_ms,
   elementMapKey,
@@ -32,8 +34,17 @@ export class CollectionWriter {
   #stamp: Stamp = 0;
   /** Whether the row may have had elements before. */
   #mayHave = false;
+  #holding = UNLIMITED;
 
-  begin(transaction: Transaction, row: ByteKey, time: WriteTime, stamp: Stamp, mayHave: boolean): void {
+  begin(
+    transaction: Transaction,
+    row: ByteKey,
+    time: WriteTime,
+    stamp: Stamp,
+    mayHave: boolean,
+    holding: Holding,
+  ): void {
+    this.#holding = holding;
     this.#transaction = transaction;
     this.#row = row;
     this.#time = time;
@@ -66,7 +77,7 @@ export class CollectionWriter {
         return;
       }
       default:
-        for (const key of findValues(this.#open(), this.#row, change)) this.#remove(key);
+        for (const key of findValues(this.#open(), this.#row, change, this.#holding)) this.#remove(key);
     }
   }
 
@@ -159,15 +170,9 @@ export class CollectionWriter {
   /** Everything that the collection holds and that this write may remove. */
   #clear({ column, isDeletion }: PutElements): void {
     if (!this.#mayHave && !this.hasPut) return;
-    const transaction = this.#open();
-    const found: ByteKey[] = [];
-    const prefix = this.#row + elementPrefix(column.id);
-    transaction.scan(prefix, this.#row + elementPrefix(column.id + 1), false, (key, stored) => {
-      if (!this.#stays(stored, !isDeletion)) found.push(key);
-      return true;
-    });
-    for (const key of found) transaction.delete(key);
-    if (found.length > 0) this.hasRemoved = true;
+    const stays = (stored: Buffer): boolean => this.#stays(stored, !isDeletion);
+    const { hasRemoved } = removeElements(this.#open(), elementRange(this.#row, column.id), stays, this.#holding);
+    if (hasRemoved) this.hasRemoved = true;
   }
 
   #open(): Transaction {

@@ -12,9 +12,12 @@ import type { RowChange, Stamp, Upsert } from './commands.ts';
 import type { DeferredDeletions } from './deferred-deletions.ts';
 import { askForExpiryCheck, ExpiryEntries, moveExpiryEntry } from './expiry.ts';
 import { firstKeys } from './first-key.ts';
-import { type Entries, hasEntries, IndexKeeper } from './index-keeper.ts';
+import { Holding, UNLIMITED } from './holding.ts';
+import { askForIndexCheck } from './index-entries.ts';
+import { followsElements, hasEntries, IndexKeeper } from './index-keeper.ts';
 import { ELEMENT, partitionEnd, ROW_AREA, ROW_END, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
 import type { Piece } from './range-tombstones.ts';
+import { removeElements } from './remove-elements.ts';
 import {
   elementEnd_ms,
   elementStamp,
@@ -28,7 +31,7 @@ import {
 import { readStampBytes } from './stamp-bytes.ts';
 import { ROWS_ALWAYS_READ } from './stamp-ceilings.ts';
 import { isWithin } from './stamp-range.ts';
-import { aheadOfTimeKey, indexWorkKey } from './tablet-keys.ts';
+import { aheadOfTimeKey } from './tablet-keys.ts';
 import type { RowPlace } from './upsert.ts';
 import { STAMP_MAX, WriteTime } from './write-rules.ts';
 
@@ -44,11 +47,11 @@ const COST_WITH_ENTRIES = 16;
 const KEYS_A_STEP = threshold('cql.delete.keysPerStep', 256);
 /** A static row and a few rows. */
 const KEYS_PROBED = 4;
-const INDEX_CHECK = Buffer.from([0]);
 
 const row = new StoredRow();
 const encoder = new RowEncoder();
 const time = new WriteTime();
+const stepping = new Holding('left');
 
 type Deletion = Exclude<RowChange, Upsert>;
 
@@ -124,31 +127,36 @@ function costOfKey(table: Table): number {
   return hasEntries(table) ? COST_WITH_ENTRIES : 1;
 }
 
-/** Has the row undergo a deferred deletion, if one is about it. */
-export function completeRow(deferred: DeferredDeletions, { key, table, slotFirst }: RowPlace): void {
+/** Has the row undergo a deferred deletion, if one is about it and its `holding` allows. */
+export function completeRow(deferred: DeferredDeletions, place: RowPlace): void {
+  const { key } = place;
   const piece = deferred.pieceAt(key + ROW_VALUE);
-  if (piece !== undefined) complete(deferred, piece, table, slotFirst, key + ROW_VALUE, key + ROW_END);
+  if (piece !== undefined) complete(deferred, piece, place, key + ROW_VALUE, key + ROW_END);
 }
 
 /** The same for the first few rows of a piece. Returns the number of their keys. */
 export function completeFirstRows(deferred: DeferredDeletions, piece: Piece, table: Table, slotFirst: number): number {
   const countMax = KEYS_A_STEP.value / costOfKey(table);
   const stamps = new StampBounds();
+  const place: RowPlace = { key: '', table, slotFirst, holding: stepping.renewed() };
   const rows: ByteKey[] = [];
   const expiring = new ExpiryEntries(slotFirst);
   let count = 0;
   let end = piece.hi;
+  let hasElements = false;
   deferred.stored.scan(piece.lo, piece.hi, false, (key, value) => {
     if (count >= countMax && !isElementValue(value)) end = key;
     else {
       count += 1;
       stamps.add(value);
       expiring.note(key, value);
-      if (hasEntries(table) && !isElementValue(value)) rows.push(key.slice(0, -1));
+      if (isElementValue(value)) hasElements = true;
+      else if (hasEntries(table)) rows.push(key.slice(0, -1));
     }
     return end !== key;
   });
-  if (stamps.newest > piece.stamp) complete(deferred, piece, table, slotFirst, piece.lo, end);
+  if (stamps.newest > piece.stamp || (hasElements && followsElements(table)))
+    complete(deferred, piece, place, piece.lo, end);
   else {
     for (const key of rows) keeper.remove(deferred.stored, { key, table, slotFirst });
     expiring.remove(deferred.stored);
@@ -162,20 +170,19 @@ export function completeFirstRows(deferred: DeferredDeletions, piece: Piece, tab
 function complete(
   deferred: DeferredDeletions,
   piece: Piece,
-  table: Table,
-  slotFirst: number,
+  { table, slotFirst, holding }: RowPlace,
   lo: ByteKey,
   hi: ByteKey,
 ): void {
   const { stamp } = piece;
   deleteOlder(
     deferred.stored,
-    { key: '', table, slotFirst, stamp },
+    { key: '', table, slotFirst, stamp, holding },
     lo.slice(0, partitionEnd(table, lo + ROW_AREA)),
     { lo, hi, isBounded: true },
     stamp,
   );
-  deferred.cut(piece, lo, hi);
+  if (holding?.isUnfinished !== true) deferred.cut(piece, lo, hi);
 }
 
 /** The range of keys that a deletion is about. */
@@ -204,11 +211,15 @@ function deleteRow(transaction: Transaction, place: RowPlace, stamp: Stamp | nul
   let soonest_ms = encoder.soonest_ms;
   let keepsElements = false;
   if (row.mayHaveElements) {
-    const { gone, kept, end_ms } = sortElements(transaction, key);
-    keepsElements = kept > 0;
-    if (end_ms > 0 && (soonest_ms === 0 || end_ms < soonest_ms)) soonest_ms = end_ms;
-    if (gone.length > ELEMENTS_ONE_BY_ONE.value && kept === 0) transaction.deleteRange(key + ELEMENT, key + ROW_END);
-    else for (const element of gone) transaction.delete(element);
+    const stays = (value: Buffer): boolean => {
+      const end_ms = elementEnd_ms(value);
+      if (!time.counts(end_ms) || !time.survivesDeletion(elementStamp(value), isElementExplicit(value))) return false;
+      if (end_ms > 0 && (soonest_ms === 0 || end_ms < soonest_ms)) soonest_ms = end_ms;
+      return true;
+    };
+    const elements = { lo: key + ELEMENT, hi: key + ROW_END };
+    const holding = place.holding ?? UNLIMITED;
+    keepsElements = removeElements(transaction, elements, stays, holding, ELEMENTS_ONE_BY_ONE.value).keepsAny;
   }
   if (time.hasYielded) place.hasYielded = true;
   if (row.entry_ms !== soonest_ms) moveExpiryEntry(transaction, place, row.entry_ms, soonest_ms);
@@ -231,21 +242,6 @@ function survives(at: number): boolean {
     time.counts(row.ends_ms[at] as number) &&
     time.survivesDeletion(row.stamps[at] as Stamp, row.explicit[at] as boolean)
   );
-}
-
-function sortElements(transaction: Transaction, key: ByteKey): { gone: ByteKey[]; kept: number; end_ms: number } {
-  const gone: ByteKey[] = [];
-  let kept = 0;
-  let end_ms = 0;
-  transaction.scan(key + ELEMENT, key + ROW_END, false, (element, value) => {
-    if (time.counts(elementEnd_ms(value)) && time.survivesDeletion(elementStamp(value), isElementExplicit(value))) {
-      kept += 1;
-      const end = elementEnd_ms(value);
-      if (end > 0 && (end_ms === 0 || end < end_ms)) end_ms = end;
-    } else gone.push(element);
-    return true;
-  });
-  return { gone, kept, end_ms };
 }
 
 /**
@@ -326,7 +322,7 @@ function removeAll(
     entries.remove(transaction);
   }
   transaction.deleteRange(lo, hi);
-  for (const index of table.indexes) transaction.put(indexWorkKey(slotFirst, index.space), INDEX_CHECK);
+  for (const index of table.indexes) askForIndexCheck(transaction, slotFirst, index);
 }
 
 /** What the rows' keys begin with; null when there are more than `countMax`. */
@@ -356,11 +352,7 @@ function deleteIndexedRow(
   stamp: Stamp | null,
 ): void {
   place.key = key;
-  if (!hasEntries(place.table)) {
-    deleteRow(transaction, place, stamp);
-    return;
-  }
-  const before: Entries = keeper.entriesOf(transaction, place, partition);
-  deleteRow(transaction, place, stamp);
-  keeper.replace(transaction, place, partition, before);
+  if (hasEntries(place.table))
+    keeper.shrink(transaction, place, partition, (noting) => deleteRow(noting, place, stamp));
+  else deleteRow(transaction, place, stamp);
 }

@@ -7,9 +7,11 @@ import type { Table } from '../schema/model.ts';
 import { storedElementName } from './collections.ts';
 import type { Stamp } from './commands.ts';
 import { moveExpiryEntry, TIDY_DELAY_MS_MAX } from './expiry.ts';
+import { Holding } from './holding.ts';
 import { hasEntries, IndexKeeper } from './index-keeper.ts';
 import { ELEMENT, partitionEnd, ROW_END, ROW_VALUE } from './layout.ts';
 import { elementEnd_ms, elementStamp, isElementLive, RowEncoder, StoredRow } from './row-value.ts';
+import { elementBytes } from './row-view.ts';
 import { expiryKey } from './tablet-keys.ts';
 import { Part } from './tombstone-record.ts';
 import { Tombstones } from './tombstones.ts';
@@ -32,6 +34,7 @@ interface Elements {
 const row = new StoredRow();
 const encoder = new RowEncoder();
 const keeper = new IndexKeeper();
+const stepping = new Holding('left');
 
 /**
  * `entry_ms`: of the entry that has come due. `leavesTombstones`: false in the order of arrival, where nothing stands for expired cells.
@@ -45,7 +48,7 @@ export function expireRow(
   entry_ms: number,
   leavesTombstones = false,
 ): number {
-  const place: RowPlace = { key, table, slotFirst };
+  const place: RowPlace = { key, table, slotFirst, holding: stepping.renewed() };
   const stored = transaction.get(key + ROW_VALUE);
   if (stored !== undefined) row.parse(stored);
   // The row was deleted with others, or made anew since then with an entry of its own.
@@ -54,9 +57,9 @@ export function expireRow(
     return 1;
   }
   const partition = key.slice(0, partitionEnd(table, key));
-  const before = hasEntries(table) ? keeper.entriesOf(transaction, place, partition) : null;
-  // Entries are made from the whole row, so it would be read again for each further visit.
-  const elements = sortElements(transaction, key, before === null ? EXPIRED_MAX.value : Number.POSITIVE_INFINITY);
+  // A visit that leaves some behind has indexes checked (index-keeper.ts), so it takes all that fits.
+  const elements = sortElements(transaction, key, hasEntries(table) ? Number.POSITIVE_INFINITY : EXPIRED_MAX.value);
+  stepping.isUnfinished = elements.hasMore;
   if (leavesTombstones) {
     const tombstones = new Tombstones(transaction, slotFirst, partition, true);
     const name = key.slice(partition.length);
@@ -65,8 +68,9 @@ export function expireRow(
       leaveElement(tombstones, table, name, element.slice(key.length), value);
     tombstones.save();
   }
-  removeExpired(transaction, place, elements);
-  if (before !== null) keeper.replace(transaction, place, partition, before);
+  if (hasEntries(table))
+    keeper.shrink(transaction, place, partition, (noting) => removeExpired(noting, place, elements));
+  else removeExpired(transaction, place, elements);
   return 1 + elements.kept + elements.expired.length;
 }
 
@@ -74,12 +78,15 @@ function sortElements(transaction: Transaction, key: ByteKey, expiredMax: number
   const { now_ms } = transaction;
   const found: Elements = { expired: [], kept: 0, soonest_ms: 0, hasMore: false };
   if (!row.mayHaveElements) return found;
+  let left_bytes = stepping.piece_bytes;
   transaction.scan(key + ELEMENT, key + ROW_END, false, (element, value) => {
     if (isElementLive(value, now_ms)) {
       found.kept += 1;
       found.soonest_ms = sooner(found.soonest_ms, elementEnd_ms(value));
-    } else if (found.expired.length < Math.max(expiredMax, found.kept)) found.expired.push([element, value]);
-    else found.hasMore = true;
+    } else if (left_bytes > 0 && found.expired.length < Math.max(expiredMax, found.kept)) {
+      left_bytes -= elementBytes(element, value);
+      found.expired.push([element, value]);
+    } else found.hasMore = true;
     return !found.hasMore;
   });
   return found;

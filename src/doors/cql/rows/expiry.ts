@@ -12,7 +12,7 @@ import { expiryKey, indexWorkKey, Space } from './tablet-keys.ts';
 export const TIDY_DELAY_MS_MAX = 60_000;
 
 const NO_VALUE = Buffer.alloc(0);
-const CHECK_ASKED = Buffer.from([0]);
+export const CHECK_ASKED = Buffer.from([0]);
 export const CHECK_BEGUN = Buffer.from([1]);
 
 export function expiryCheckKey(slotFirst: number): ByteKey {

@@ -20,10 +20,11 @@ import { hasDecimals, SCALE_BYTES } from '../types/decimal-scales.ts';
 import { afterPrefix, encodeKeyPart } from '../types/key-format.ts';
 import { foldText } from '../types/text-folding.ts';
 import type { Predicate } from './commands.ts';
+import { CHECK_ASKED } from './expiry.ts';
 import { boundedPart, PART_BYTES_KEPT, ROW_AREA, rowKey, SPACE_BYTES, STATIC_AREA, spaceBytes } from './layout.ts';
 import type { RowView } from './row-view.ts';
 import { storedSpellings } from './stored-spellings.ts';
-import { tabletHead } from './tablet-keys.ts';
+import { indexWorkKey, tabletHead } from './tablet-keys.ts';
 
 /** Entries by key. */
 export type Entries = Map<ByteKey, Buffer>;
@@ -53,6 +54,11 @@ export function addIndexEntries(
     const head = tabletHead(index.space, slotFirst) + part;
     into.set(head + row.slice(SPACE_BYTES), placeBytes(head.length));
   }
+}
+
+/** Rows or elements go without their entries, which the background is to look for (routing/index-sweep.ts). */
+export function askForIndexCheck(transaction: Transaction, slotFirst: number, { space }: Index): void {
+  transaction.put(indexWorkKey(slotFirst, space), CHECK_ASKED);
 }
 
 /** Whether two elements of the collection can have one entry. */

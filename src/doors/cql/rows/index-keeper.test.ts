@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Table } from '../schema/model.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import type { CollectionChange } from './commands.ts';
+import { Holding } from './holding.ts';
 import { IndexKeeper } from './index-keeper.ts';
 import { rowKey, spaceOfKey } from './layout.ts';
 import { ElementList } from './row-view.ts';
@@ -70,6 +71,30 @@ it.each(Object.entries(SCHEMAS))('entries are those of the whole row: %s', async
   });
   await fc.assert(property, { numRuns: 100 });
 });
+
+it.each(Object.entries(SCHEMAS))(
+  'where elements go as ranges, only indexes keep more: %s',
+  async (_name, statements) => {
+    const table = await tableWith(statements);
+    const spy = vi.spyOn(Holding.prototype, 'piece_bytes', 'get').mockReturnValue(400);
+    onTestFinished(() => spy.mockRestore());
+    const property = fc.asyncProperty(fc.array(write, { maxLength: 12, size: 'max' }), async (writes) => {
+      const tablet = new TestTablet();
+      const rows = new TestTable(tablet, table);
+      const at = rows.clustering(1);
+      const place = { key: rowKey(rows.partition, at), table, slotFirst: 0 };
+      for (const { name, how, texts, v, ttl_s } of writes) {
+        rows.update(at, v === undefined ? {} : { v }, [edit(rows, name, how, texts)], { ttl_s });
+        const whole = tablet.run((transaction) => new IndexKeeper().entriesOf(transaction, place, rows.partition));
+        const stored = [...tablet.entries()].filter(
+          ([key]) => whole.has(key) || table.views.some(({ space }) => space === spaceOfKey(key)),
+        );
+        expect(new Map(stored)).toEqual(whole);
+      }
+    });
+    await fc.assert(property, { numRuns: 50 });
+  },
+);
 
 it.each(Object.entries(SCHEMAS))('a change of one element holds few in memory: %s', async (_name, statements) => {
   const rows = new TestTable(new TestTablet(), await tableWith(statements));

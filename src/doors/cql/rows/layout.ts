@@ -10,7 +10,7 @@
 
 import { createHash } from 'node:crypto';
 import { olderClusteringValues } from '../../../migrations/cql/older-types.ts';
-import type { ByteKey } from '../../../storage/ordered-store.ts';
+import type { ByteKey, KeyRange } from '../../../storage/ordered-store.ts';
 import { invalidRequest } from '../errors.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { type Cell, packFields } from '../types/composite.ts';
@@ -164,6 +164,11 @@ export function compareRows(a: ByteKey, b: ByteKey): -1 | 0 | 1 {
 
 export function elementPrefix(column: number): string {
   return ELEMENT + String.fromCharCode(column >> 8, column & 0xff);
+}
+
+/** The keys of the row's elements in one column. */
+export function elementRange(row: ByteKey, column: number): KeyRange {
+  return { lo: row + elementPrefix(column), hi: row + elementPrefix(column + 1) };
 }
 
 /** Where the partition key of a row's key ends. */

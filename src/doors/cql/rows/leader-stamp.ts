@@ -53,7 +53,7 @@ export function leaderStamp(
         );
       }
       if (met <= horizon) meet(chosen, met, horizon);
-      else for (const each of stampsMet(transaction, tombstones, partition, change)) meet(chosen, each, horizon);
+      else eachStampMet(transaction, tombstones, partition, change, (each) => meet(chosen, each, horizon));
     }
   }
   return chosen;
@@ -67,27 +67,32 @@ function meet(chosen: LeaderStamp, met: Stamp, horizon: number): void {
 }
 
 /** Cell by cell, since the greatest stamp does not tell which others lie before the horizon. */
-function stampsMet(transaction: Transaction, tombstones: Tombstones, partition: ByteKey, change: RowChange): Stamp[] {
-  const stamps: Stamp[] = [];
+function eachStampMet(
+  transaction: Transaction,
+  tombstones: Tombstones,
+  partition: ByteKey,
+  change: RowChange,
+  visit: (stamp: Stamp) => void,
+): void {
   const add = (_key: ByteKey, value: Buffer): boolean => {
-    if (isElementValue(value)) stamps.push(elementStamp(value));
+    if (isElementValue(value)) visit(elementStamp(value));
     else {
       stored.parse(value);
-      stamps.push(...stored.stamps.slice(0, stored.timeCount));
+      for (const stamp of stored.stamps.slice(0, stored.timeCount)) visit(stamp);
     }
     return true;
   };
   if (change.kind !== 'upsert') {
     transaction.scan(...deletedKeys(partition, change), false, add);
-    return stamps;
+    return;
   }
   const row = rowKey(partition, change.clustering);
   for (const cell of cellsOf(change)) {
-    stamps.push(newestInRow(transaction, row, cell), tombstones.newestOver(cell));
+    visit(newestInRow(transaction, row, cell));
+    visit(tombstones.newestOver(cell));
     for (const { column } of cell.collections.filter(meetsAllElements))
       transaction.scan(row + elementPrefix(column.id), row + elementPrefix(column.id + 1), false, add);
   }
-  return stamps;
 }
 
 function meetsAllElements(change: CollectionChange): boolean {

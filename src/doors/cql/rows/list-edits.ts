@@ -7,6 +7,7 @@ import { assert } from '../../../base/assert.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { CollectionChange, RowChange, RowMutation, RowWrite, SetAtIndex } from './commands.ts';
+import type { Holding } from './holding.ts';
 import { rowKey } from './layout.ts';
 import { findValues, hasPlace, type ListPlaces } from './list-places.ts';
 
@@ -19,6 +20,7 @@ export function listEditsFirst(
   transaction: Transaction,
   mutations: readonly RowMutation[],
   places: ListPlaces,
+  holding: Holding,
 ): RowMutation[] {
   const assignments: RowMutation[] = [];
   const removals: RowMutation[] = [];
@@ -26,7 +28,9 @@ export function listEditsFirst(
     const changes = mutation.changes.map((change) => {
       if (change.kind !== 'upsert' || !editsList(change)) return change;
       const row = rowKey(mutation.partition, change.clustering);
-      const edits = change.collections.filter(isEdit).flatMap((each) => byPlace(transaction, row, each, places));
+      const edits = change.collections
+        .filter(isEdit)
+        .flatMap((each) => byPlace(transaction, row, each, places, holding));
       const only = (isRemoval: boolean): RowMutation => {
         const collections = edits.filter(({ value }) => (value === null) === isRemoval);
         return { ...mutation, changes: [{ ...change, marker: false, columns: [], values: [], collections }] };
@@ -67,10 +71,16 @@ function isEdit({ kind }: CollectionChange): boolean {
   return kind === 'setIndex' || kind === 'removeValues';
 }
 
-function byPlace(transaction: Transaction, row: ByteKey, change: CollectionChange, places: ListPlaces): SetAtIndex[] {
+function byPlace(
+  transaction: Transaction,
+  row: ByteKey,
+  change: CollectionChange,
+  places: ListPlaces,
+  holding: Holding,
+): SetAtIndex[] {
   if (change.kind === 'setIndex') return [change];
   assert(change.kind === 'removeValues', 'lists are edited by index or by value');
-  return findValues(transaction, row, change).map((key) => {
+  return findValues(transaction, row, change, holding).map((key) => {
     const removal: SetAtIndex = { kind: 'setIndex', column: change.column, index: -1, value: null };
     places.set(removal, key);
     return removal;

@@ -9,6 +9,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import { type CqlError, invalidRequest } from '../errors.ts';
 import { compareValues } from '../types/compare.ts';
 import type { RemoveFromList, SetAtIndex } from './commands.ts';
+import type { Holding } from './holding.ts';
 import { elementPrefix } from './layout.ts';
 import { elementValue, isElementLive } from './row-value.ts';
 
@@ -55,13 +56,20 @@ export function freePlace(
 }
 
 /** Keys of the elements that are equal to one of the values. */
-export function findValues(transaction: Transaction, row: ByteKey, { column, values }: RemoveFromList): ByteKey[] {
+export function findValues(
+  transaction: Transaction,
+  row: ByteKey,
+  { column, values }: RemoveFromList,
+  holding: Holding,
+): ByteKey[] {
   const { id, type } = column;
   assert(type.kind === 'list', 'values are removed from lists');
   const found: ByteKey[] = [];
   transaction.scan(row + elementPrefix(id), row + elementPrefix(id + 1), false, (key, stored) => {
     const value = elementValue(stored, false);
-    if (values.some((other) => compareValues(type.element, other, value) === 0)) found.push(key);
+    if (!values.some((other) => compareValues(type.element, other, value) === 0)) return true;
+    holding.add(key);
+    found.push(key);
     return true;
   });
   return found;

@@ -8,7 +8,7 @@ import { elementKeys } from './collections.ts';
 import type { ElementPick } from './commands.ts';
 import { ELEMENT, elementPrefix, ROW_END, ROW_VALUE, rowKey } from './layout.ts';
 import { elementEnd_ms, type StoredRow } from './row-value.ts';
-import { columnOfElement, type ElementList, type RowView } from './row-view.ts';
+import { columnOfElement, type ElementList, NO_COLUMNS, type RowView } from './row-view.ts';
 
 /** The view is in the row's partition. False when there is no such row in the store. */
 export function loadRow(transaction: Transaction, view: RowView, key: ByteKey): boolean {
@@ -39,7 +39,7 @@ function load(transaction: Transaction, view: RowView, key: ByteKey, row: Stored
     else lookUp(transaction, key, pick, add);
   }
   if (view.needsLastEnd && !view.isThereWithoutElements(row)) {
-    loadLastToEnd(transaction, view, key, elements, view.skipped.size === 0);
+    loadLastToEnd(transaction, view, key, elements, view.skipped === NO_COLUMNS);
     return true;
   }
   if (view.isThereWith(row, elements)) return true;

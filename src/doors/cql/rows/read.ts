@@ -34,7 +34,7 @@ import { PageWriter } from './page-writer.ts';
 import { passes } from './predicates.ts';
 import { collectionsAmong } from './projection.ts';
 import { isElementValue } from './row-value.ts';
-import { RowView } from './row-view.ts';
+import { elementBytes, RowView } from './row-view.ts';
 import { WHOLE_PARTITION } from './slices.ts';
 
 /** A page is not made larger than this, but by the row that goes beyond it. */
@@ -139,6 +139,7 @@ class RowReader implements StepReader, NearestReader {
   /** In a scan from the end elements come before their row. */
   readonly #heldKeys: ByteKey[] = [];
   readonly #heldValues: Buffer[] = [];
+  #heldBytes = 0;
 
   constructor(transaction: Transaction, read: RowRead, slotFirst: number) {
     this.#transaction = transaction;
@@ -231,8 +232,7 @@ class RowReader implements StepReader, NearestReader {
     this.looked += 1;
     if (reversed) {
       this.#transaction.scan(lo, hi, true, this.#onReversed);
-      this.#heldKeys.length = 0;
-      this.#heldValues.length = 0;
+      this.#dropHeld();
     } else {
       this.#scanForward(lo, hi);
       this.#finishRow();
@@ -328,6 +328,9 @@ class RowReader implements StepReader, NearestReader {
   readonly #onReversed = (key: ByteKey, value: Buffer): boolean => {
     this.looked += 1;
     if (isElementValue(value)) {
+      // Those that are held already have the row refused, if the read gets to it.
+      if (this.#heldBytes > rowLimit.bytes_max) return true;
+      this.#heldBytes += elementBytes(key, value);
       this.#heldKeys.push(key);
       this.#heldValues.push(value);
       return true;
@@ -338,12 +341,17 @@ class RowReader implements StepReader, NearestReader {
     for (let i = this.#heldKeys.length - 1; i >= 0; i -= 1) {
       view.elements.add(this.#heldKeys[i] as ByteKey, key.length - 1, this.#heldValues[i] as Buffer);
     }
-    this.#heldKeys.length = 0;
-    this.#heldValues.length = 0;
+    this.#dropHeld();
     this.#isOpen = true;
     this.#finishRow();
     return true;
   };
+
+  #dropHeld(): void {
+    this.#heldKeys.length = 0;
+    this.#heldValues.length = 0;
+    this.#heldBytes = 0;
+  }
 
   #isPartitionFull(): boolean {
     this.#isFull = this.#partitionRows >= this.#read.perPartitionLimit;

@@ -30,6 +30,11 @@ const ELEMENT_COPIES = 4;
 /** The places of so many are kept for the next row, with what they refer to. */
 const KEPT_ELEMENTS_MAX = 256;
 
+/** The memory that is counted for an element, or for its key alone. */
+export function elementBytes(key: ByteKey, value?: Buffer): number {
+  return ELEMENT_BYTES + key.length + ELEMENT_COPIES * (value?.length ?? 0);
+}
+
 /** The elements of a row's collections, in the order of keys. */
 export class ElementList {
   count = 0;
@@ -53,7 +58,7 @@ export class ElementList {
   /** `key`: of the store; `at`: where the row's part of it ends. */
   add(key: ByteKey, at: number, value: Buffer): void {
     const { count } = this;
-    this.#gathering?.add(ELEMENT_BYTES + key.length + ELEMENT_COPIES * value.length);
+    this.#gathering?.add(elementBytes(key, value));
     this.columns[count] = columnOfElement(key, at);
     this.keys[count] = key.slice(at + 3);
     this.values[count] = value;

@@ -31,6 +31,10 @@ export class TransactionWrapper implements Transaction {
     return this.inner.isOnReserve === true;
   }
 
+  get viewsTakeRanges(): boolean {
+    return viewsTakeRanges(this.inner);
+  }
+
   get(key: ByteKey): Buffer | undefined {
     return this.inner.get(key);
   }
@@ -58,4 +62,9 @@ export class TransactionWrapper implements Transaction {
   keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
     return this.inner.keyAt(lo, hi, index);
   }
+}
+
+/** Whether `deleteRange` reaches the rows of views on other tablets. Below cluster version 7 it does not (routing/views/queue.ts). */
+export function viewsTakeRanges(transaction: Transaction): boolean {
+  return !(transaction instanceof TransactionWrapper) || transaction.viewsTakeRanges;
 }

@@ -8,6 +8,7 @@ import { isCounter } from '../types/data-type.ts';
 import { CollectionWriter } from './collections.ts';
 import type { Upsert } from './commands.ts';
 import { moveExpiryEntry, TIDY_DELAY_MS_MAX } from './expiry.ts';
+import { type Holding, UNLIMITED } from './holding.ts';
 import { ELEMENT, ROW_END, ROW_VALUE, slotOfKey } from './layout.ts';
 import type { ListPlaces } from './list-places.ts';
 import { isElementLive, RowEncoder, StoredRow } from './row-value.ts';
@@ -32,6 +33,8 @@ export interface RowPlace extends WriteTiming {
   slotFirst: number;
   /** Without them a deletion by stamp reads all of its range. */
   ceilings?: StampCeilings | undefined;
+  /** Without it there is no limit. */
+  holding?: Holding | undefined;
   /** No cell that the write deletes has a later stamp than it. */
   isNewest?: boolean;
   /** Set when something stayed that is newer than the write. */
@@ -56,7 +59,7 @@ export function upsertRow(transaction: Transaction, place: RowPlace, change: Ups
   let mayHaveElements = old.mayHaveElements;
   let soonest_ms = encoder.soonest_ms;
   if (change.collections.length > 0) {
-    collections.begin(transaction, key, time, stamp, mayHaveElements);
+    collections.begin(transaction, key, time, stamp, mayHaveElements, place.holding ?? UNLIMITED);
     for (const each of change.collections) collections.apply(each, places);
     mayHaveElements ||= collections.hasPut;
     if (collections.hasPut && time.end_ms > 0 && (soonest_ms === 0 || time.end_ms < soonest_ms))

@@ -44,10 +44,9 @@ export function addViewRow(row: RowView, table: View, into: Entries): void {
   addElements(row, key, (id) => isKept(row, table, id) && !row.skipped.has(id), into);
 }
 
-/** Adds only the elements that `row` has loaded of these collections. */
-export function addViewElements(row: RowView, table: View, collections: ReadonlySet<number>, into: Entries): void {
-  const place = placeIn(table, row);
-  if (place !== null) addElements(row, place.key, (id) => collections.has(id) && isKept(row, table, id), into);
+/** Adds only the elements that `row` has loaded. `key`: what its keys in the view begin with. */
+export function addViewElements(row: RowView, table: View, key: ByteKey, into: Entries): void {
+  addElements(row, key, (id) => isKept(row, table, id), into);
 }
 
 function addElements({ elements }: RowView, key: ByteKey, isAdded: (id: number) => boolean, into: Entries): void {
@@ -72,7 +71,7 @@ export function checkViewKeys(base: Table, { columns, values }: Upsert): void {
 }
 
 /** The column that is in the view's key and not in that of the base. */
-export function addedToKey(base: Table, view: View): Column | undefined {
+function addedToKey(base: Table, view: View): Column | undefined {
   return base.regulars.find(({ name }) => view.byName.get(name)?.id === -1);
 }
 

@@ -1,6 +1,6 @@
 /**
  * Writes of rows within one transaction on the leader: conditions first, then everything that could refuse, then the changes
- * (write-rules.ts). A tablet's transaction knows no way back, so nothing is refused after the first change.
+ * (write-rules.ts). A `CqlError` takes nothing back, so none is thrown after the first change. Only `HOLDS_TOO_MUCH` is (holding.ts).
  */
 
 import type { ByteKey } from '../../../storage/ordered-store.ts';
@@ -20,6 +20,7 @@ import { unmetConditions } from './conditions.ts';
 import { DeferredDeletions } from './deferred-deletions.ts';
 import { completeRow, deleteRows } from './delete.ts';
 import { FutureStamps } from './future-stamps.ts';
+import { Holding } from './holding.ts';
 import { hasEntries, IndexKeeper } from './index-keeper.ts';
 import { CLUSTERING_BYTES_MAX, keyTooLong, rowKey } from './layout.ts';
 import { leaderStamp } from './leader-stamp.ts';
@@ -39,6 +40,7 @@ const YIELDED: WriteResult = { applied: false, current: null };
 const SUPERSEDED: WriteResult = { applied: true, current: null, isSuperseded: true };
 
 const keeper = new IndexKeeper();
+const refusing = new Holding('refused');
 
 /**
  * `slotFirst`: of the tablet. `age_ms`: of the batch that it is a late part of; in the order of arrival `applied` is false then when
@@ -50,14 +52,15 @@ export function writeRows(
   slotFirst: number,
   age_ms = 0,
   ceilings?: StampCeilings,
+  holding = refusing.renewed(),
 ): WriteResult {
   if (write.conditions !== null) {
     const current = unmetConditions(transaction, write.conditions, write.mutations);
     if (current !== null) return { applied: false, current };
   }
   return write.stamp === undefined
-    ? writeOnArrival(transaction, write, slotFirst, age_ms, ceilings)
-    : writeByStamp(transaction, write, write.stamp, slotFirst, ceilings);
+    ? writeOnArrival(transaction, write, slotFirst, age_ms, ceilings, holding)
+    : writeByStamp(transaction, write, write.stamp, slotFirst, ceilings, holding);
 }
 
 function writeByStamp(
@@ -66,6 +69,7 @@ function writeByStamp(
   given: Stamp | typeof LEADER_TIME,
   slotFirst: number,
   ceilings: StampCeilings | undefined,
+  holding: Holding,
 ): WriteResult {
   let places = prepare(transaction, write);
   const chosen = given === LEADER_TIME ? leaderStamp(transaction, write, slotFirst, ceilings) : undefined;
@@ -74,16 +78,26 @@ function writeByStamp(
   let { mutations } = write;
   if (mutations.some(hasListEdits)) {
     places ??= new Map();
-    mutations = listEditsFirst(transaction, mutations, places);
+    mutations = listEditsFirst(transaction, mutations, places, holding);
   }
   if (beats !== undefined) {
-    const timing = { slotFirst, stamp, beats, ceilings, isNewest: given === LEADER_TIME };
+    const timing = { slotFirst, stamp, beats, ceilings, holding, isNewest: given === LEADER_TIME };
     mutations = beatFutureStamps(transaction, mutations, timing, places);
   }
   const isNewest = given === LEADER_TIME && !mutations.some(hasOwnStamps);
   let isSuperseded = false;
   for (const { table, partition, changes } of mutations) {
-    const place: RowPlace = { key: '', table, slotFirst, stamp, age_ms: 0, ceilings, isNewest, hasYielded: false };
+    const place: RowPlace = {
+      key: '',
+      table,
+      slotFirst,
+      stamp,
+      age_ms: 0,
+      ceilings,
+      holding,
+      isNewest,
+      hasYielded: false,
+    };
     const tombstones = new Tombstones(transaction, slotFirst, partition);
     for (const each of changes) {
       const left = tombstones.admit(each, each.stamp ?? stamp);
@@ -120,6 +134,7 @@ function writeOnArrival(
   slotFirst: number,
   age_ms: number,
   ceilings: StampCeilings | undefined,
+  holding: Holding,
 ): WriteResult {
   const left = age_ms === 0 ? write : withoutDeleted(transaction, write, slotFirst, age_ms);
   const places = prepare(transaction, left);
@@ -133,6 +148,7 @@ function writeOnArrival(
       stamp: undefined,
       age_ms,
       ceilings,
+      holding,
       isNewest: false,
       hasYielded: false,
     };

@@ -11,6 +11,8 @@
  *
  *   space 19 | first slot of the sender | 'q' first slot of the root u16 | id       a parcel: ms u48, then keys, each with a value or null
  *   space 19 | first slot of the receiver | 'w' first slot of the sender u16       the id of the last parcel that was applied
+ *
+ * Version log: from cluster version 7 on, a value may be 00 and a key, up to which all keys are deleted.
  */
 
 import { threshold } from '../../../../base/thresholds.ts';
@@ -29,7 +31,10 @@ import { nextId, u16 } from '../batch-log.ts';
 const BYTES_MAX = threshold('cql.viewQueue.bytes', 128 * 1024, 64);
 const PARCELS_MAX = threshold('cql.viewQueue.parcels', 1_000);
 
-/** Null: the key is deleted. */
+/** No row or element begins so. */
+const RANGE = '\x00';
+
+/** Null: the key is deleted. See also `rangeUpTo`. */
 export type KeyChange = readonly [key: ByteKey, value: Buffer | null];
 
 /** A queue, by the first slots of its section and of the root that it leads to. */
@@ -51,6 +56,11 @@ function queuesHead(source: number): ByteKey {
 
 export function queueHead({ source, target }: QueueName): ByteKey {
   return queuesHead(source) + u16(target);
+}
+
+/** In place of a value: the keys from that of the change up to `hi` are deleted. */
+export function rangeUpTo(hi: ByteKey): Buffer {
+  return Buffer.from(RANGE + hi, 'latin1');
 }
 
 export function enqueue(transaction: Transaction, queue: QueueName, changes: readonly KeyChange[]): Queued {
@@ -156,6 +166,7 @@ export function applyDelivery(
     for (const [key, value] of changesOf(parcel)) {
       if (tables.tableOfSpace(spaceOfKey(key)) === undefined) continue;
       if (value === null) transaction.delete(key);
+      else if (value[0] === RANGE.charCodeAt(0)) transaction.deleteRange(key, value.latin1Slice(RANGE.length));
       else transaction.put(key, Buffer.from(value));
     }
   }

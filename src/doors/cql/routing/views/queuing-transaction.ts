@@ -5,9 +5,9 @@ import type { Transaction } from '../../../../tablet/operation.ts';
 import { slotOfKey } from '../../rows/layout.ts';
 import { TransactionWrapper } from '../../rows/transaction-wrapper.ts';
 import type { RowContext } from '../row-context.ts';
-import { enqueue, type KeyChange, type Queued } from './queue.ts';
+import { enqueue, type KeyChange, type Queued, rangeUpTo } from './queue.ts';
 
-interface QueuingContext extends Pick<RowContext, 'requireSchema'> {
+interface QueuingContext extends Pick<RowContext, 'requireSchema' | 'viewsTakeRanges'> {
   readonly slots: Pick<RowContext['slots'], 'firstSlot' | 'rootOf'>;
 }
 
@@ -29,6 +29,15 @@ export class QueuingTransaction extends TransactionWrapper {
 
   override delete(key: ByteKey): void {
     if (!this.#holdsBack(key, null)) this.inner.delete(key);
+  }
+
+  /** The range lies in one partition, or in this section. */
+  override deleteRange(lo: ByteKey, hi: ByteKey): void {
+    if (!this.#holdsBack(lo, rangeUpTo(hi))) this.inner.deleteRange(lo, hi);
+  }
+
+  override get viewsTakeRanges(): boolean {
+    return this.#services.viewsTakeRanges;
   }
 
   /** Queues what has been held back so far. */

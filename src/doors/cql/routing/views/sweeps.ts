@@ -6,6 +6,7 @@ import type { NamedSweep, Sweep, TabletRange } from '../../../common/background.
 import type { Budget } from '../../../common/budget.ts';
 import { DeferredDeletions } from '../../rows/deferred-deletions.ts';
 import { completeRow } from '../../rows/delete.ts';
+import { Holding } from '../../rows/holding.ts';
 import { IndexKeeper } from '../../rows/index-keeper.ts';
 import { tabletHead } from '../../rows/tablet-keys.ts';
 import { touchesSlots } from '../../schema/slot-ranges.ts';
@@ -13,7 +14,7 @@ import { afterPrefix } from '../../types/key-format.ts';
 import { nextId } from '../batch-log.ts';
 import { Woken } from '../row-context.ts';
 import type { RowServices } from '../row-services.ts';
-import { walkRows } from '../row-walk.ts';
+import { type BuildPlace, buildRows } from '../row-walk.ts';
 import type { News } from '../schema-news.ts';
 import { filledQueues, type Queued, type QueueName, queueHead, trim } from './queue.ts';
 import { QueuingTransaction } from './queuing-transaction.ts';
@@ -144,7 +145,7 @@ export class WithViews extends TabletSweep implements Sweep {
 interface Progress {
   readonly space: number;
   /** Undefined when all rows have been walked through. */
-  readonly from: ByteKey | undefined;
+  readonly from: BuildPlace | undefined;
   /** What the last piece has queued. The next one waits for it, so that writes of clients find short queues. */
   readonly queued: readonly Queued[];
   readonly isBuilt: boolean;
@@ -155,6 +156,7 @@ export class BuildSweep extends TabletSweep implements Sweep {
   isHeldUp = false;
   readonly #news: News;
   readonly #keeper = new IndexKeeper();
+  readonly #holding = new Holding('left');
   readonly #told = new Set<number>();
   #progress: Progress | undefined;
   #next: Progress | undefined;
@@ -183,7 +185,9 @@ export class BuildSweep extends TabletSweep implements Sweep {
     const { table } = work;
     const { space } = work.view;
     const { from, queued } =
-      this.#progress?.space === space ? this.#progress : { from: tabletHead(table.space, slotFirst), queued: [] };
+      this.#progress?.space === space
+        ? this.#progress
+        : { from: { from: tabletHead(table.space, slotFirst) }, queued: [] };
     const isOnItsWay = (last: Queued): boolean =>
       last.id > services.views.delivered(last) && transaction.get(queueHead(last) + last.id) !== undefined;
     if (queued.some(isOnItsWay)) return;
@@ -193,9 +197,9 @@ export class BuildSweep extends TabletSweep implements Sweep {
     }
     const queuing = new QueuingTransaction(transaction, services, slotFirst);
     const deferred = new DeferredDeletions(queuing, slotFirst);
-    const next = walkRows(transaction, from, afterPrefix(tabletHead(table.space, slotLast)), budget, (key) => {
-      completeRow(deferred, { key, table, slotFirst });
-      this.#keeper.build(queuing, { key, table, slotFirst }, space);
+    const next = buildRows(transaction, from, afterPrefix(tabletHead(table.space, slotLast)), budget, (key, rest) => {
+      completeRow(deferred, { key, table, slotFirst, holding: this.#holding.renewed() });
+      return this.#keeper.build(queuing, { key, table, slotFirst, holding: this.#holding.renewed() }, space, rest);
     });
     this.#next = { space, from: next, queued: queuing.finish(), isBuilt: false };
   }
