@@ -2,17 +2,21 @@
  * What those who have not logged in may send to any port: a search with seeds, in one process. `FUZZ_SECONDS=3600` searches for that long,
  * `FUZZ_SEED` says where it begins; a finding names its seed, and `FUZZ_SEED=n FUZZ_RUNS=1` shows it again.
  */
-import { expect, test } from 'vitest';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
 import { TestClock } from '../../src/base/test-clock.test-support.ts';
 import { ClientMemory } from '../../src/doors/common/client-memory.ts';
 import { adminSurface } from './admin.test-support.ts';
 import { cqlSurface } from './cql.test-support.ts';
+import { openRedis } from './doors.test-support.ts';
 import { datagramSurface, peerSurface } from './peers.test-support.ts';
 import { postgresSurface } from './postgres.test-support.ts';
 import { redisSurface, sentinelSurface } from './redis.test-support.ts';
 import { type Finding, Search } from './search.test-support.ts';
 import type { Surface } from './surface.test-support.ts';
 import { tlsSurface } from './tls.test-support.ts';
+import { withUsers } from './users.test-support.ts';
 
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 0);
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? 300);
@@ -90,6 +94,24 @@ test('a pipeline at the sentinel port lets the event loop go on, and is answered
   while (!wire.destroyed) await surface.turn();
   expect(answered()).toBe(1_000);
   await surface.stop();
+});
+
+test('a full sentinel port hears each newcomer before others push it out', async () => {
+  const clients_max = 10;
+  const door = await openRedis(await withUsers('secret'), {
+    sentinel: { port: 0, names: ['mymaster'] },
+    configuration: { maxclients: `${clients_max}` },
+  });
+  onTestFinished(() => door.stop());
+  const isHeard = async (): Promise<boolean> => {
+    const client = connect(door.ports.sentinel ?? 0, '127.0.0.1');
+    client.write('PING\r\n');
+    return Promise.race([once(client, 'data').then(() => true), once(client, 'close').then(() => false)]).catch(
+      () => false,
+    );
+  };
+  for (let count = 0; count < clients_max; count += 1) await isHeard();
+  expect(await Promise.all(Array.from({ length: 100 }, isHeard))).not.toContain(false);
 });
 
 test('one request at the sentinel port cannot ask for thousands of replies', async () => {

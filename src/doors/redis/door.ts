@@ -308,7 +308,12 @@ export class RedisDoor implements Door {
     if (singlePort !== undefined)
       await this.#ports.listen('redisSingle', singlePort, (socket) => this.#accept('single', socket), this.#isFull);
     if (sentinel !== undefined)
-      await this.#ports.listen('sentinel', sentinel.port, (socket) => this.#acceptAtSentinel(socket));
+      await this.#ports.listen(
+        'sentinel',
+        sentinel.port,
+        (socket) => this.#acceptAtSentinel(socket),
+        this.#sentinel.isFull,
+      );
     this.#unwatch = this.#options.access.watch(() => {
       this.#sentinel.accessChanged();
       for (const connection of this.#connections) connection.accessChanged();

@@ -33,11 +33,12 @@ export class SentinelPort {
     });
   }
 
+  readonly isFull = (): boolean => this.#connections.size >= this.#sentinel.door.configuration.clients_max;
+
   accept(socket: Socket, isOutOfFiles: boolean): void {
-    const { clock, configuration } = this.#sentinel.door;
+    const { clock } = this.#sentinel.door;
     const address = socket.remoteAddress ?? '';
-    const isFull = isOutOfFiles || this.#connections.size >= configuration.clients_max;
-    if (isFull && !this.#lobby.makeRoomFor(address)) {
+    if ((isOutOfFiles || this.isFull()) && !this.#lobby.makeRoomFor(address)) {
       turnAway(socket, `-${ErrorText.maxClients}\r\n`);
       return;
     }
