@@ -9,6 +9,7 @@ import { RowOperation } from '../routing/row-operation.ts';
 import { spaceOfKey } from '../rows/layout.ts';
 import { PAGE_BYTES_MAX } from '../rows/read.ts';
 import { ElementList } from '../rows/row-view.ts';
+import { Space } from '../rows/tablet-keys.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
 import { type Page, rowsOf, type WireClient } from './wire-client.test-support.ts';
 
@@ -313,6 +314,17 @@ describe('a collection that does not fit, with indexes and views', { timeout: 12
       await expectAgreement(['1 | 2'], ELEMENTS);
     },
   );
+
+  it('a refused later part of a logged batch is named in the error, and is not tried for ever', async () => {
+    await derive();
+    await fill();
+    const updates = upTo(6).map((k) => `UPDATE t SET n = 5 WHERE k = ${k + 3} AND c = 0;`);
+    const [line] = await client.query(`BEGIN BATCH ${updates.join(' ')} UPDATE t SET n = 3 ${HUGE}; APPLY BATCH`);
+    expect(line).toMatch(/^error 2200 .*the statements of the batch for that tablet were left out/);
+    const isLogged = (key: string): boolean => spaceOfKey(key) === Space.batchLog;
+    await expect.poll(() => door.rig.entries().keys().some(isLogged), PATIENCE).toBe(false);
+    expect(await rows(`SELECT n FROM t ${HUGE}`)).toEqual(['= 2']);
+  });
 
   it('the background finishes a deletion that spares every other element', async () => {
     await derive();

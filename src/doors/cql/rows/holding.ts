@@ -2,13 +2,14 @@
  * Counts the stored elements that one transaction holds, or writes a key for. A client can grow a collection without bound, so whatever
  * goes over one asks here how much it may take at once.
  */
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { RefusedError } from '../../../tablet/operation.ts';
 import { rowLimit } from '../answer-limit.ts';
 import { elementBytes } from './row-view.ts';
 
 /** About 30,000 small elements, or 2 MiB of large ones. */
-const PIECE_BYTES_MAX = 8 * 1_024 * 1_024;
+const PIECE_BYTES_MAX = threshold('cql.elements.pieceBytes', 8 * 1_024 * 1_024, 256);
 
 /** The tablet takes back what the command has written. To find this out beforehand, every write would have to read its rows twice. */
 export const HOLDS_TOO_MUCH = new RefusedError('a write needs too many elements at once');
@@ -28,7 +29,7 @@ export class Holding {
 
   /** Up to so much is handled key by key. It shrinks as the transaction fills, so many rows together keep to the limit too. */
   get piece_bytes(): number {
-    return Math.min(PIECE_BYTES_MAX, this.room_bytes / 8);
+    return Math.min(PIECE_BYTES_MAX.value, this.room_bytes / 8);
   }
 
   get room_bytes(): number {
