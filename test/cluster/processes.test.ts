@@ -125,13 +125,18 @@ describe('three machines with two processes each', () => {
     await listener.subscribe('__redis__:invalidate');
     await expect(reader.client('TRACKING', 'ON', 'REDIRECT', id + 1_000)).rejects.toThrow('does not exist');
     await reader.client('TRACKING', 'ON', 'REDIRECT', id);
-    await reader.get('cached');
-    await single(b).set('cached', 'new');
-    await until('the invalidation arrives', () => invalidated.includes('cached'));
+    const writer = single(b);
+    // A change of leader or a late call voids the whole cache, and names no key.
+    await until('an invalidation names the key', async () => {
+      await reader.get('cached');
+      await writer.set('cached', 'new');
+      await reader.call('CLIENT', 'TRACKING', 'SYNC');
+      return invalidated.includes('cached');
+    });
 
     await reader.client('KILL', 'ID', id);
     await reader.get('cached');
-    await single(b).set('cached', 'newer');
+    await writer.set('cached', 'newer');
     await reader.call('CLIENT', 'TRACKING', 'SYNC');
     expect(String(await reader.client('TRACKINGINFO'))).toContain('broken_redirect');
   });
