@@ -34,7 +34,7 @@ import { PageWriter } from './page-writer.ts';
 import { passes } from './predicates.ts';
 import { collectionsAmong } from './projection.ts';
 import { isElementValue } from './row-value.ts';
-import { elementBytes, RowView } from './row-view.ts';
+import { columnOfElement, elementBytes, RowView } from './row-view.ts';
 import { WHOLE_PARTITION } from './slices.ts';
 
 /** A page is not made larger than this, but by the row that goes beyond it. */
@@ -46,7 +46,7 @@ const GONE_ROW_COST = 16;
 /** A vector search may load so many bytes for each of `KEYS_MAX`, and a row counts as this many more. */
 const PROBED_BYTES_PER_KEY = 1_024;
 const PROBED_ROW_BYTES = 3_072;
-/** A scan for picked elements walks through so many of a row. Beyond that it is cheaper to look them up, and to begin a new scan. */
+/** A scan walks through so many elements of a row that it may not need. Beyond that it is cheaper to look up the others, and to begin a new scan. */
 const WALKED_ELEMENTS_MAX = threshold('cql.read.walkedElements', 16);
 
 const view = new RowView({ limit: rowLimit });
@@ -230,10 +230,8 @@ class RowReader implements StepReader, NearestReader {
     if (lo >= hi || this.#isTired()) return;
     const looked = this.looked;
     this.looked += 1;
-    if (reversed) {
-      this.#transaction.scan(lo, hi, true, this.#onReversed);
-      this.#dropHeld();
-    } else {
+    if (reversed) this.#scanReversed(lo, hi);
+    else {
       this.#scanForward(lo, hi);
       this.#finishRow();
     }
@@ -293,15 +291,37 @@ class RowReader implements StepReader, NearestReader {
     }
   }
 
+  #scanReversed(lo: ByteKey, last: ByteKey): void {
+    for (let hi = last; lo < hi; hi = view.key + ROW_VALUE) {
+      this.#transaction.scan(lo, hi, true, this.#onReversed);
+      this.#dropHeld();
+      if (!this.#isOpen) return;
+      this.#load(view.key);
+      this.#finishRow();
+    }
+  }
+
   #isInLongRow(): boolean {
-    return this.#isOpen && view.picks.length > 0 && view.elements.count > WALKED_ELEMENTS_MAX.value;
+    const { count, columns } = view.elements;
+    if (!this.#isOpen || count <= WALKED_ELEMENTS_MAX.value) return false;
+    return view.picks.length > 0 || !view.collections.includes(columns[count - 1] as number);
+  }
+
+  /** Of a collection that the read does not look at, one live element is kept: it shows that the partition has something static. */
+  #addStaticElement(key: ByteKey, value: Buffer): void {
+    const at = view.partition.length + 1;
+    const column = columnOfElement(key, at);
+    const { count, columns } = view.staticElements;
+    const isFirst = count === 0 || columns[count - 1] !== column;
+    if (view.collections.includes(column) || (isFirst && view.isLiveElement(column, value)))
+      view.staticElements.add(key, at, value);
   }
 
   readonly #onForward = (key: ByteKey, value: Buffer): boolean => {
     this.looked += 1;
     if (isElementValue(value)) {
       if (this.#isOpen) view.elements.add(key, view.key.length, value);
-      else if (this.#isInStatics) view.staticElements.add(key, view.partition.length + 1, value);
+      else if (this.#isInStatics) this.#addStaticElement(key, value);
       return !this.#isInLongRow();
     }
     this.#finishRow();
@@ -328,7 +348,7 @@ class RowReader implements StepReader, NearestReader {
   readonly #onReversed = (key: ByteKey, value: Buffer): boolean => {
     this.looked += 1;
     if (isElementValue(value)) {
-      // Those that are held already have the row refused, if the read gets to it.
+      // Such a row is loaded anew, without the columns that the read does not look at.
       if (this.#heldBytes > rowLimit.bytes_max) return true;
       this.#heldBytes += elementBytes(key, value);
       this.#heldKeys.push(key);
@@ -337,12 +357,13 @@ class RowReader implements StepReader, NearestReader {
     }
     if (this.#isPartitionFull() || this.#mustStop()) return false;
     view.enterRow(key.slice(0, -1));
+    this.#isOpen = true;
+    if (this.#heldBytes > rowLimit.bytes_max) return false;
     view.row.parse(value);
     for (let i = this.#heldKeys.length - 1; i >= 0; i -= 1) {
       view.elements.add(this.#heldKeys[i] as ByteKey, key.length - 1, this.#heldValues[i] as Buffer);
     }
     this.#dropHeld();
-    this.#isOpen = true;
     this.#finishRow();
     return true;
   };
