@@ -36,11 +36,9 @@ export const rowLimit = {
     );
   },
 
-  /** `isPart`: of a logged batch over several tablets, whose other parts are done. */
-  writeRefusal(isPart: boolean): CqlError {
-    const effect = isPart ? 'the statements of the batch for that tablet were left out' : 'nothing was changed';
+  writeRefusal(): CqlError {
     return invalidRequest(
-      `The collections that the write has to copy into a view, or to remove one element at a time, need more than the ${bytesText(this.bytes_max)} of memory that one statement may use; ${effect}. First delete the collection without USING TIMESTAMP, or remove elements in parts, or give the nodes more memory`,
+      `The collections that the write has to copy into a view, or to remove one element at a time, need more than the ${bytesText(this.bytes_max)} of memory that one statement may use; the row was not changed. First delete the collection without USING TIMESTAMP, or remove elements in parts, or give the nodes more memory`,
     );
   },
 };

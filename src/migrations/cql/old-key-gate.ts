@@ -30,7 +30,7 @@ export class OldKeyGate {
 
   /** Null when the command may be evaluated. Otherwise nothing is to be done, and its sender may try again. */
   refusalOf(transaction: Transaction, command: RowCommand, slotFirst: number): CqlError | null {
-    const isWrite = command.kind !== 'read' && command.kind !== 'stamp';
+    const isWrite = command.kind !== 'read' && command.kind !== 'stamp' && command.kind !== 'trial';
     for (const { space } of tablesOf(command)) {
       const table = this.#tables.tableOfSpace(space);
       if (table === undefined) continue;

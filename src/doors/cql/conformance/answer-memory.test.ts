@@ -9,7 +9,6 @@ import { RowOperation } from '../routing/row-operation.ts';
 import { spaceOfKey } from '../rows/layout.ts';
 import { PAGE_BYTES_MAX } from '../rows/read.ts';
 import { ElementList } from '../rows/row-view.ts';
-import { Space } from '../rows/tablet-keys.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
 import { type Page, rowsOf, type WireClient } from './wire-client.test-support.ts';
 
@@ -184,7 +183,7 @@ describe('a collection that does not fit, with indexes and views', { timeout: 12
   const LIMIT_BYTES = 100_000;
   const PATIENCE = { timeout: 100_000 };
   const HUGE = 'WHERE k = 1 AND c = 1';
-  const TOO_MUCH = /^error 2200 .*copy into a view.*nothing was changed. First delete the collection/;
+  const TOO_MUCH = /^error 2200 .*copy into a view.*the row was not changed. First delete the collection/;
   let door: TestDoor;
   let client: WireClient;
   let held_max = 0;
@@ -271,6 +270,17 @@ describe('a collection that does not fit, with indexes and views', { timeout: 12
     return door.stop();
   });
 
+  it('a scan that names other columns is answered, in either direction and beside a static collection', async () => {
+    await fill();
+    await client.run('ALTER TABLE t ADD s set<int> STATIC', 'UPDATE t SET n = 7 WHERE k = 1 AND c IN (0, 2)');
+    await client.run(`UPDATE t SET s = s + {${upTo(ELEMENTS)}} WHERE k = 1`);
+    const expected = ['= 0 | 7', '= 1 | 2', '= 2 | 7'];
+    expect(await rows('SELECT c, n FROM t')).toEqual(expected);
+    expect(await rows('SELECT c, n FROM t WHERE k = 1 ORDER BY c DESC')).toEqual(expected);
+    const [line] = await client.query('SELECT m FROM t WHERE k = 1 ORDER BY c DESC');
+    expect(line).toMatch(/^error 2200 The collections of a row need more/);
+  });
+
   it('they are built in pieces', async () => {
     await fill();
     await derive();
@@ -315,15 +325,29 @@ describe('a collection that does not fit, with indexes and views', { timeout: 12
     },
   );
 
-  it('a refused later part of a logged batch is named in the error, and is not tried for ever', async () => {
+  it.each([`UPDATE t SET n = 3 ${HUGE}`, `DELETE FROM t USING TIMESTAMP 4 ${HUGE}`])(
+    'a logged batch over several tablets that ends with %s is refused as a whole',
+    async (text) => {
+      await derive();
+      await fill((write) => `USING TIMESTAMP ${write}`);
+      const updates = upTo(6).map((k) => `UPDATE t SET n = 5 WHERE k = ${k + 3} AND c = 0;`);
+      const [line] = await client.query(`BEGIN BATCH ${updates.join(' ')} ${text}; APPLY BATCH`);
+      expect(await rows('SELECT n FROM t')).toEqual(['= 2']);
+      expect(line).toMatch(TOO_MUCH);
+      await expectAgreement(['1 | 2'], ELEMENTS);
+    },
+  );
+
+  it('the trial of a later part leaves nothing behind when another part is refused', async () => {
     await derive();
     await fill();
-    const updates = upTo(6).map((k) => `UPDATE t SET n = 5 WHERE k = ${k + 3} AND c = 0;`);
-    const [line] = await client.query(`BEGIN BATCH ${updates.join(' ')} UPDATE t SET n = 3 ${HUGE}; APPLY BATCH`);
-    expect(line).toMatch(/^error 2200 .*the statements of the batch for that tablet were left out/);
-    const isLogged = (key: string): boolean => spaceOfKey(key) === Space.batchLog;
-    await expect.poll(() => door.rig.entries().keys().some(isLogged), PATIENCE).toBe(false);
-    expect(await rows(`SELECT n FROM t ${HUGE}`)).toEqual(['= 2']);
+    await client.run('CREATE TABLE other (k int PRIMARY KEY, l list<int>)');
+    await client.run(`UPDATE other SET l = [${upTo(ELEMENTS).map(() => 1)}] WHERE k = 3`);
+    const refused = 'UPDATE other SET l = l - [1] WHERE k = 3';
+    const [line] = await client.query(`BEGIN BATCH ${refused}; DELETE FROM t ${HUGE}; APPLY BATCH`);
+    expect(line).toMatch(TOO_MUCH);
+    await client.run('DELETE FROM other WHERE k = 3');
+    await expectAgreement(['1 | 2'], ELEMENTS);
   });
 
   it('the background finishes a deletion that spares every other element', async () => {

@@ -1,6 +1,8 @@
 /** One execution of writes: mutations of one tablet in one operation, conditions with their result, batches over several tablets. */
 
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { CqlError, ErrorCode, invalidRequest, isChangedMeanwhile, isReadOnlyError } from '../errors.ts';
+import { askLeaders } from '../routing/ask-leaders.ts';
 import { Ending } from '../routing/row-context.ts';
 import { RowOperation, type RowOwner, unknownOutcome } from '../routing/row-operation.ts';
 import type { RowServices } from '../routing/row-services.ts';
@@ -13,6 +15,7 @@ import {
   type RowMutation,
   type RowWrite,
 } from '../rows/commands.ts';
+import { goesOverCollections } from '../rows/large-collections.ts';
 import { Projection } from '../rows/projection.ts';
 import { checkWrite } from '../rows/write.ts';
 import type { Table } from '../schema/model.ts';
@@ -92,7 +95,11 @@ export class WriteExecution implements RowOwner {
       return;
     }
     this.#left += 1;
-    new RowOperation(services, { kind: 'batch', parts: writes }, first.slot, this).submit();
+    const log = (): void => new RowOperation(services, { kind: 'batch', parts: writes }, first.slot, this).submit();
+    // The first part is refused together with the batch's record.
+    const doubtful = writes.slice(1).filter(({ write }) => goesOverCollections(write));
+    if (doubtful.length === 0 || !hasVersion(services.router.view(), ClusterVersion.v0_7)) log();
+    else askLeaders(services, 'trial', doubtful, (error) => (error === null ? log() : this.#sink.error(error)));
   }
 
   rowsDone(operation: RowOperation): void {

@@ -15,7 +15,6 @@ import { applyDelivery, filledQueues, oldestParcels, sharesOf } from '../routing
 import { QueuingTransaction } from '../routing/views/queuing-transaction.ts';
 import { AGE_UNKNOWN, type BatchPart } from '../rows/commands.ts';
 import { DeferredDeletions } from '../rows/deferred-deletions.ts';
-import { UNLIMITED } from '../rows/holding.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
 import { userKeyspacesOf } from '../schema/schema-registry.ts';
@@ -68,7 +67,7 @@ function finishPart(transaction: Transaction, part: BatchPart, slotFirst: number
   rows.keysLeft = Number.POSITIVE_INFINITY;
   try {
     // Nothing could be taken back here.
-    doPart(rows, part, slotFirst, undefined, UNLIMITED);
+    doPart(rows, part, slotFirst);
   } catch (error) {
     // Its tablet would have refused this part too.
     if (!(error instanceof CqlError)) throw error;

@@ -28,7 +28,7 @@ import { CqlError } from '../errors.ts';
 import { CommandReader, CommandWriter } from '../rows/byte-codec.ts';
 import { encodeCommand } from '../rows/command-codec.ts';
 import type { BatchName, BatchPart, BatchWrite, BatchWritePart, WriteResult } from '../rows/commands.ts';
-import type { Holding } from '../rows/holding.ts';
+import { UNLIMITED } from '../rows/holding.ts';
 import { withoutMissingIndexes } from '../rows/list-edits.ts';
 import type { StampCeilings } from '../rows/stamp-ceilings.ts';
 import { Space, tabletHead } from '../rows/tablet-keys.ts';
@@ -94,7 +94,6 @@ export function doPart(
   { batch, index, write, age_ms }: BatchPart,
   slotFirst: number,
   ceilings?: StampCeilings,
-  holding?: Holding,
 ): WriteResult {
   const openKey = `${tabletHead(Space.appliedBatches, slotFirst)}o${u16(batch.log)}`;
   const open = transaction.get(openKey)?.latin1Slice() ?? '';
@@ -107,7 +106,8 @@ export function doPart(
     const whole = withPresentKeys(transaction, write);
     // The coordinator has found each index, so a later write has shortened the list, and stays.
     const left = withoutMissingIndexes(transaction, whole);
-    result = writeRows(transaction, left, slotFirst, age_ms, ceilings, holding);
+    // A refusal would leave the batch half done. What might be too large has passed a trial before it was logged.
+    result = writeRows(transaction, left, slotFirst, age_ms, ceilings, UNLIMITED);
     if (left !== whole) result = { applied: false, current: null };
   } catch (error) {
     if (!(error instanceof CqlError)) throw error;

@@ -9,9 +9,8 @@ import type { CqlError } from '../errors.ts';
 import type { BatchWritePart, Stamp, StampRange } from '../rows/commands.ts';
 import { spanning } from '../rows/stamp-range.ts';
 import { later, NO_STAMP } from '../rows/tombstone-record.ts';
-import { Ending, type RowContext } from './row-context.ts';
-import { RowOperation, type RowOwner } from './row-operation.ts';
-import { bySection } from './sections/regroup.ts';
+import { askLeaders } from './ask-leaders.ts';
+import type { RowContext } from './row-context.ts';
 
 /** More than the clocks of two nodes differ. */
 const AHEAD_MS_MAX = 1_000;
@@ -31,33 +30,18 @@ export class BatchStamps {
   }
 
   stamp(parts: readonly BatchWritePart[], owner: StampedOwner): void {
-    let left = parts.length;
-    let greatest: Stamp = NO_STAMP;
-    let beats: StampRange | undefined;
-    let failure: CqlError | null = null;
-    const asker: RowOwner = {
-      rowsDone: ({ result, error, ending, command }) => {
-        if (ending === Ending.regroup && command.kind === 'stamp') {
-          const halves = bySection(command.write, this.#services.slots);
-          left += halves.length - 1;
-          return ask(halves);
-        }
-        failure ??= error;
-        greatest = later(greatest, result?.stamp ?? NO_STAMP);
-        beats = spanning(beats, result?.beats);
-        left -= 1;
-        if (left > 0) return;
-        if (failure !== null) return owner.failed(failure);
-        assert(greatest > NO_STAMP, 'a leader that is asked for a stamp gives one');
-        const stamp = this.#unique(greatest);
-        owner.stamped(parts.map(({ slot, write }) => ({ slot, write: { ...write, stamp, beats } })));
-      },
-    };
-    const ask = (some: readonly BatchWritePart[]): void => {
-      for (const { slot, write } of some)
-        new RowOperation(this.#services, { kind: 'stamp', write }, slot, asker).submit();
-    };
-    ask(parts);
+    askLeaders(this.#services, 'stamp', parts, (error, answers) => {
+      if (error !== null) return owner.failed(error);
+      let greatest: Stamp = NO_STAMP;
+      let beats: StampRange | undefined;
+      for (const answer of answers) {
+        greatest = later(greatest, answer.stamp ?? NO_STAMP);
+        beats = spanning(beats, answer.beats);
+      }
+      assert(greatest > NO_STAMP, 'a leader that is asked for a stamp gives one');
+      const stamp = this.#unique(greatest);
+      owner.stamped(parts.map(({ slot, write }) => ({ slot, write: { ...write, stamp, beats } })));
+    });
   }
 
   /**

@@ -38,6 +38,7 @@ function deletesRanges(command: RowCommand): boolean {
     case 'write':
       return command.mutations.some(deletesRange);
     case 'part':
+    case 'trial':
       return deletesRanges(command.write);
     case 'batch':
       return command.parts.some(({ write }) => deletesRanges(write));

@@ -141,6 +141,7 @@ function schemaVersionOf(command: RowCommand): number {
       return command.parts.reduce((version, { write }) => Math.max(version, versionOf(write)), 0);
     case 'part':
     case 'stamp':
+    case 'trial':
       return versionOf(command.write);
     case 'views':
       return command.version;

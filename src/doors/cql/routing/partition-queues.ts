@@ -83,6 +83,7 @@ function mutationsOf(command: RowCommand): readonly RowMutation[] {
       return command.mutations;
     case 'part':
     case 'stamp':
+    case 'trial':
       return command.write.mutations;
     case 'batch':
       return command.parts[0]?.write.mutations ?? [];

@@ -27,6 +27,7 @@ import {
 } from '../errors.ts';
 import type { BatchPart, BatchWrite, RowCommand, RowPage, RowWrite, WriteResult } from '../rows/commands.ts';
 import { HOLDS_TOO_MUCH } from '../rows/holding.ts';
+import { meetsLargeCollections } from '../rows/large-collections.ts';
 import { leaderStamp } from '../rows/leader-stamp.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { readRows } from '../rows/read.ts';
@@ -59,6 +60,9 @@ const DISK_FULL =
   'reads, DELETE of rows, TRUNCATE and DROP go on, and writes when some space has been freed';
 
 const HELD_UP = new RefusedError('an earlier write to the partition waits for the disk', Outcome.notLeader);
+
+/** Makes the tablet take back a trial that has succeeded. */
+const TRIED = new RefusedError('the write was a trial', Outcome.done);
 
 const longKeys = new LongKeys();
 const NOTHING_QUEUED: readonly Queued[] = [];
@@ -118,7 +122,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   /** A part of a batch or a delivery has its effect once, and a batch's end makes no difference. */
   get isRepeatable(): boolean {
     const { kind } = this.command;
-    return kind === 'read' || kind === 'stamp' || kind === 'views' || kind === 'part' || kind === 'batchEnd';
+    return kind !== 'write' && kind !== 'batch';
   }
 
   /** A DELETE of rows or partitions. */
@@ -230,7 +234,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
       if (deferred?.hasDeferred) this.#noteDeferral(keys, slotFirst, queues);
       if (queuing !== null) this.#queued = queuing.finish();
     } catch (error) {
-      if (error === COLD_READ || isStateFault(error)) throw error;
+      if (error === COLD_READ || error === TRIED || isStateFault(error)) throw error;
       if (!(error instanceof CqlError)) this.#takeBack(error);
       this.error = error;
     }
@@ -267,7 +271,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     if (error instanceof RefusedError) {
       this.error =
         error === HOLDS_TOO_MUCH
-          ? rowLimit.writeRefusal(this.command.kind === 'part')
+          ? rowLimit.writeRefusal()
           : invalidRequest('The write is too large for one entry of the log');
       throw error;
     }
@@ -286,6 +290,9 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
         return;
       case 'stamp':
         this.result = this.#stampFor(transaction, command.write, slotFirst);
+        return;
+      case 'trial':
+        this.#try(transaction, this.#services.renewed(command.write), slotFirst);
         return;
       case 'batch':
         this.#beginBatch(transaction, command, slotFirst);
@@ -311,6 +318,14 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
       this.#services.ceilings,
     );
     return { ...APPLIED, stamp, beats };
+  }
+
+  /** Taking a write back makes its tablet evaluate the other open ones again, so only a write that might be refused is run. */
+  #try(transaction: Transaction, write: RowWrite, slotFirst: number): void {
+    this.result = APPLIED;
+    if (!meetsLargeCollections(transaction, write)) return;
+    writeRows(transaction, write, slotFirst, 0, this.#services.ceilings);
+    throw TRIED;
   }
 
   #beginBatch(transaction: Transaction, { parts }: BatchWrite, slotFirst: number): void {

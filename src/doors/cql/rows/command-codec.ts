@@ -3,12 +3,12 @@
  * a column its number, so a command means the same whatever became of names; its reader has applied the schema version that it was
  * planned with, or a later one.
  *
- *   version u8 | kind u8 (read, write, batch, part, batchEnd, latePart, views, stamp) | the rest as the functions here have it
+ *   version u8 | kind u8 (read, write, batch, part, batchEnd, latePart, views, stamp, trial) | the rest as the functions here have it
  *
  * A part whose batch was logged a while ago has a kind of its own, which carries its age.
  *
  * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`. With 4: the stamps that a write beats.
- * With 7: the picks of a read.
+ * With 7: the picks of a read, and `trial`.
  */
 
 import { unpooled } from '../../../base/slab.ts';
@@ -53,7 +53,7 @@ export interface TableSource {
 }
 
 const VERSION = 1;
-const KINDS = ['read', 'write', 'batch', 'part', 'batchEnd', 'latePart', 'views', 'stamp'] as const;
+const KINDS = ['read', 'write', 'batch', 'part', 'batchEnd', 'latePart', 'views', 'stamp', 'trial'] as const;
 const PARTITION_KEY = 0xfe00;
 const CLUSTERING = 0xff00;
 const LIMIT_MAX = 0xffffffff;
@@ -98,6 +98,7 @@ export function encodeCommand(command: RowCommand): Buffer {
       putWrite(command);
       break;
     case 'stamp':
+    case 'trial':
       putWrite(command.write);
       break;
     case 'batch':
@@ -136,6 +137,7 @@ function takeCommand(reader: CommandReader, kind: (typeof KINDS)[number], tables
     case 'write':
       return takeWrite(reader, tables);
     case 'stamp':
+    case 'trial':
       return { kind, write: takeWrite(reader, tables) };
     case 'batch':
       return { kind, parts: takeAll(reader, (each) => ({ slot: each.u16(), write: takeWrite(each, tables) })) };

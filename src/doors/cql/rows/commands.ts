@@ -17,7 +17,7 @@ export type Stamp = number | bigint;
 
 // Reads
 
-export type RowCommand = RowRead | RowWrite | BatchWrite | BatchPart | BatchEnd | ViewDelivery | StampQuery;
+export type RowCommand = RowRead | RowWrite | BatchWrite | BatchPart | BatchEnd | ViewDelivery | WriteQuery;
 
 /** Rows of one partition, of a range of tokens, or with an entry in an index; always of one tablet. */
 export interface RowRead {
@@ -149,9 +149,9 @@ export interface StampRange {
 /** The leader chooses the stamp (leader-stamp.ts). */
 export const LEADER_TIME = 'leader';
 
-/** Which stamp would the leader give this write? Changes nothing. */
-export interface StampQuery {
-  readonly kind: 'stamp';
+/** Changes nothing. `stamp`: which stamp would the leader give this write? `trial`: would it be refused for the elements that it holds? */
+export interface WriteQuery {
+  readonly kind: 'stamp' | 'trial';
   readonly write: RowWrite;
 }
 
@@ -267,7 +267,7 @@ export interface WriteResult {
   readonly applied: boolean;
   /** When not applied: those of the conditions' rows that exist; for none of them nothing, or the static columns alone. Null for parts of batches. */
   readonly current: RowPage | null;
-  /** The answer to a `StampQuery`. */
+  /** The answer to a query for a stamp. */
   readonly stamp?: Stamp;
   readonly beats?: StampRange | undefined;
   /** Some of the write has lost to a newer stamp. Known only on the leader. */
@@ -337,6 +337,7 @@ export function tablesOf(command: RowCommand): Table[] {
         ({ table }) => table,
       );
     case 'stamp':
+    case 'trial':
     case 'part':
       return tablesOf(command.write);
     case 'batch':

@@ -14,7 +14,7 @@ const PIECE_BYTES_MAX = threshold('cql.elements.pieceBytes', 8 * 1_024 * 1_024, 
 /** The tablet takes back what the command has written. To find this out beforehand, every write would have to read its rows twice. */
 export const HOLDS_TOO_MUCH = new RefusedError('a write needs too many elements at once');
 
-/** What happens to work that does not fit: a client's write is refused, the background goes on later, and a restore or migration does it. */
+/** What happens to work that does not fit: a client's write is refused, the background goes on later, and a part of a logged batch or a migration does it. */
 type Excess = 'refused' | 'left' | 'done';
 
 export class Holding {

@@ -19,6 +19,7 @@ export function fits(command: RowCommand, section: Section): boolean {
     case 'write':
       return hasAll(command);
     case 'stamp':
+    case 'trial':
     case 'part':
       return hasAll(command.write);
     case 'batch':
