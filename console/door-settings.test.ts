@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CLUSTER_SETTINGS } from '../src/doors/redis/server/configuration.ts';
+import { CLUSTER_SETTINGS } from '../src/doors/redis/server/setting-names.ts';
 import { REDIS_SETTINGS } from './door-settings.ts';
 
 test('the console offers each setting that the Redis door keeps for the whole cluster', () => {

@@ -130,7 +130,13 @@ function HotKeys({ causes: { hotKeys, hasSamples } }: { readonly causes: Sampled
   );
 }
 
-function Details({ causes: { slow, transactions, clients, missing, missingPostgres } }: { readonly causes: Causes }) {
+function limitText({ limit_bytes, hasOwnLimit, isFull }: Causes['redisDatabases'][number]): string {
+  if (limit_bytes === 0) return 'none';
+  return `${size(limit_bytes)}${hasOwnLimit ? '' : ', shared'}${isFull ? ', full' : ''}`;
+}
+
+function Details({ causes }: { readonly causes: Causes }) {
+  const { slow, transactions, clients, redisDatabases, missing, missingPostgres } = causes;
   const isPartial = missing.length + missingPostgres.length > 0;
   return (
     <>
@@ -185,6 +191,22 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
             textColumn('Library', ({ library }) => library),
             textColumn('User', ({ user }) => user),
             numberColumn('Connections', ({ connections }) => connections, number),
+            numberColumn('Requests', ({ requests_per_s }) => requests_per_s, rate),
+          ]}
+        />
+      </Card>
+      <Card title="Redis databases">
+        <Table<Causes['redisDatabases'][number]>
+          label="Redis databases"
+          rows={redisDatabases}
+          empty="No Redis database has been used since the nodes started."
+          columns={[
+            numberColumn('Database', ({ database }) => database, String),
+            numberColumn('Size', ({ size_bytes }) => size_bytes, size),
+            textColumn('Limit', limitText),
+            textColumn('Policy', ({ policy }) => policy),
+            numberColumn('Commands', ({ commands }) => commands, number),
+            numberColumn('Evicted keys', ({ evictedKeys }) => evictedKeys, number),
           ]}
         />
       </Card>

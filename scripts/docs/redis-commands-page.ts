@@ -1,7 +1,7 @@
 /** Writes docs/reference/redis-commands.md from the table of commands, so that it cannot say what is not so. */
 
 import { REDIS_VERSION } from '../../src/doors/redis/protocol/version.ts';
-import { CLUSTER_SETTINGS, EFFECTIVE_SETTINGS } from '../../src/doors/redis/server/configuration.ts';
+import { CLUSTER_SETTINGS, EFFECTIVE_SETTINGS } from '../../src/doors/redis/server/setting-names.ts';
 import type { CommandSpec } from '../../src/doors/redis/table/command-spec.ts';
 
 const GROUP_TITLES: Readonly<Record<string, string>> = {
@@ -41,10 +41,12 @@ function settings(): string {
   const list = (names: readonly string[]): string => names.map((name) => `\`${name}\``).join(', ');
   return `## Settings
 
-| CONFIG SET applies to | settings |
+CONFIG SET [stores these settings](../doors/redis.md#settings) for the whole cluster.
+
+| stored | settings |
 |---|---|
-| the whole cluster, durably | ${list(CLUSTER_SETTINGS)} |
-| one node, until it restarts | ${list(EFFECTIVE_SETTINGS)} |
+| always | ${list(CLUSTER_SETTINGS)} |
+| from cluster version 7 on | \`dbN-maxmemory\`, \`dbN-maxmemory-policy\`, ${list(EFFECTIVE_SETTINGS)} |
 
 Other settings of Redis are remembered and have no effect. A restriction that would not hold is refused, such as
 \`cluster-require-full-coverage yes\`, or a \`min-replicas-to-write\` above what WAIT answers. Unknown names are errors.

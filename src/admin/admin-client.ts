@@ -130,6 +130,14 @@ export class AdminClient {
     }
   }
 
+  async redisSettings(): Promise<Record<string, string>> {
+    return (await this.call('GET', '/api/redis/settings')) as Record<string, string>;
+  }
+
+  async resetRedisSetting(name: string): Promise<void> {
+    await this.call('POST', '/api/redis/settings/reset', { name });
+  }
+
   async store(): Promise<StoreStatus> {
     return (await this.call('GET', '/api/store')) as StoreStatus;
   }

@@ -102,6 +102,9 @@ export interface AdminSource {
   setReplicationFactor(factor: number): Promise<void>;
   /** The best comes first. An empty list prefers none. */
   setPreferredZones(zones: readonly string[]): Promise<void>;
+  /** Those that the cluster has stored, by name. */
+  redisSettings(): Record<string, string>;
+  resetRedisSetting(name: string): Promise<void>;
   /**
    * From now on exchanges nothing with `nodes`, which notice it at once, and hears nothing of `deafTo`, which do not: what they
    * send gets lost on the way. Empty lists heal.

@@ -1,4 +1,5 @@
 /** What the console in a browser and its node say to each other. Types only: the browser's build imports them, too. */
+import type { DatabaseReport } from '../base/database-report.ts';
 import type { ScheduleHealth } from '../cluster/backup/backup-health.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, MoveStatus, TabletStatus } from './cluster-status.ts';
@@ -189,6 +190,8 @@ export interface ClientGroup {
   readonly library: string;
   readonly user: string;
   readonly connections: number;
+  /** Since the console asked before. */
+  readonly requests_per_s: number;
 }
 
 export interface SqlTransaction {
@@ -209,7 +212,10 @@ export interface TransactionId extends Pick<SqlTransaction, 'node' | 'backendPid
 export interface Causes {
   readonly hotKeys: readonly HotKey[];
   readonly slow: readonly SlowRequest[];
+  /** The busiest first. */
   readonly clients: readonly ClientGroup[];
+  /** With the counters of all nodes that have answered. */
+  readonly redisDatabases: readonly DatabaseReport[];
   readonly transactions: readonly SqlTransaction[];
   readonly missing: readonly string[];
   /** Names of the nodes that have answered, but whose PostgreSQL server has not. */

@@ -15,6 +15,7 @@ import { tabletsLedBy } from './machine-status.ts';
 import { checkedFactor, PLAN_ROUTES } from './plan-routes.ts';
 import { planned } from './planned-request.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
+import { REDIS_ROUTES } from './redis-routes.ts';
 import { RESHAPE_ROUTES } from './reshape-routes.ts';
 import { isId, isOrdinaryUser, json, type Route, type RouteRequest } from './route.ts';
 import { STORE_ROUTES } from './store-routes.ts';
@@ -239,6 +240,7 @@ export const ROUTES: readonly Route[] = [
   ...PLAN_ROUTES,
   ...RESHAPE_ROUTES,
   ...STORE_ROUTES,
+  ...REDIS_ROUTES,
   ...USER_ROUTES,
   ...BACKUP_ROUTES,
   {

@@ -14,6 +14,7 @@ import { initCommand } from './init.ts';
 import { pgCommand } from './pg.ts';
 import { preferZoneCommand } from './prefer-zone.ts';
 import { recoverCommand } from './recover.ts';
+import { redisCommand } from './redis.ts';
 import { removeCommand } from './remove.ts';
 import { replicationFactorCommand } from './replication-factor.ts';
 import { restoreCommand } from './restore.ts';
@@ -44,6 +45,7 @@ export const COMMANDS: readonly Command[] = [
   cloneCommand,
   recoverCommand,
   pgCommand,
+  redisCommand,
   userCommand,
   certCommand,
   backupCommand,

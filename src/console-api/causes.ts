@@ -1,7 +1,10 @@
 /** Who and what keeps the cluster busy: each node tells of its own doors, and the one that was asked adds it up. */
+
 import type { Causes, ClientGroup, HotKey } from '../admin/console-api.ts';
+import { type DatabaseReport, databaseReport } from '../base/database-report.ts';
 import { count, finite, flag, listOf, optional, recordOf, type TypeOf, text } from '../base/shape.ts';
 import { askAll } from './ask-all.ts';
+import { ClientRates } from './client-rates.ts';
 import type { ConsoleNode } from './console-node.ts';
 import { STARTED_AT_US } from './end-transaction.ts';
 import { withForwardedClients } from './forwarded-clients.ts';
@@ -21,7 +24,17 @@ const ownCauses = recordOf({
       origin: optional(recordOf({ node: count, lane: count })),
     }),
   ),
-  clients: listOf(recordOf({ door: text, address: text, library: text, user: text, connections: count })),
+  clients: listOf(
+    recordOf({
+      door: text,
+      address: text,
+      library: text,
+      user: text,
+      connections: count,
+      requests_per_s: optional(finite),
+    }),
+  ),
+  redisDatabases: optional(listOf(databaseReport)),
   transactions: listOf(
     recordOf({
       backendPid: count,
@@ -53,21 +66,26 @@ export function serveCauses(node: ConsoleNode): void {
   const postgres = new SharedAnswer(node.cluster.clock, () =>
     node.queryPostgres(LONG_TRANSACTIONS).catch(() => undefined),
   );
+  const rates = new ClientRates(node.cluster.clock);
   node.cluster.rpc.serve(CAUSES, async (): Promise<TypeOf<typeof ownCauses>> => {
     const rows = await postgres.within(POSTGRES_WAIT_MS, POSTGRES_WAIT_MS);
     const doors = node.doors.map((door) => ({ door: door.name, ...door.activity() }));
+    rates.read(doors.flatMap(({ clients }) => clients));
     const clients = doors.flatMap(({ door, clients }) =>
       clients.map((client) => ({
-        ...client,
-        library: client.library.slice(0, LIBRARY_CHARS_MAX),
         door,
+        address: client.address,
+        library: client.library.slice(0, LIBRARY_CHARS_MAX),
+        user: client.user,
         connections: 1,
+        requests_per_s: rates.of(client),
       })),
     );
     return {
       hotKeys: doors.flatMap(({ door, hotKeys }) => hotKeys.map((entry) => ({ ...entry, door }))),
       slow: doors.flatMap(({ door, slow }) => slow.map((entry) => ({ origin: undefined, ...entry, door }))),
       clients: grouped(clients),
+      redisDatabases: node.redisDatabases(),
       isPostgresMissing: rows === undefined,
       transactions: (rows ?? []).map(([pid, user, database, state, age_ms, statement, startedAt_us]) => ({
         backendPid: Number(pid),
@@ -100,19 +118,40 @@ export async function gatherCauses({ cluster }: ConsoleNode): Promise<Causes> {
       top(slow, ({ at_ms }) => at_ms),
     ),
     clients: grouped(answers.flatMap(({ result }) => result.clients)),
+    redisDatabases: summed(answers.flatMap(({ result }) => result.redisDatabases ?? [])),
     transactions: top(transactions, ({ age_ms }) => age_ms),
     missing,
     missingPostgres: answers.filter(({ result }) => result.isPostgresMissing).map(({ name }) => name),
   };
 }
 
-function grouped(clients: readonly ClientGroup[]): ClientGroup[] {
+function grouped(clients: TypeOf<typeof ownCauses>['clients']): ClientGroup[] {
   const groups = new Map<string, ClientGroup>();
   for (const client of clients) {
     const key = [client.door, client.address, client.library, client.user].join('\0');
-    groups.set(key, { ...client, connections: client.connections + (groups.get(key)?.connections ?? 0) });
+    const { connections = 0, requests_per_s = 0 } = groups.get(key) ?? {};
+    groups.set(key, {
+      ...client,
+      connections: connections + client.connections,
+      requests_per_s: requests_per_s + (client.requests_per_s ?? 0),
+    });
   }
-  return top([...groups.values()], ({ connections }) => connections);
+  const byConnections = [...groups.values()].sort((a, b) => b.connections - a.connections);
+  return top(byConnections, ({ requests_per_s }) => requests_per_s);
+}
+
+/** Every node knows the sizes, and has counters of its own. */
+function summed(reports: readonly DatabaseReport[]): DatabaseReport[] {
+  const sums = new Map<number, DatabaseReport>();
+  for (const report of reports) {
+    const { commands = 0, evictedKeys = 0 } = sums.get(report.database) ?? {};
+    sums.set(report.database, {
+      ...report,
+      commands: commands + report.commands,
+      evictedKeys: evictedKeys + report.evictedKeys,
+    });
+  }
+  return [...sums.values()].sort((a, b) => a.database - b.database);
 }
 
 function top<Row>(rows: Row[], weight: (row: Row) => number): Row[] {

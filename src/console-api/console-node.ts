@@ -1,7 +1,9 @@
 /** The node, as the console's server side sees it; `node/` implements it. */
+
 import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
 import type { Lab, LabRequest } from '../admin/console-api.ts';
 import type { Checkup, NodeVitals } from '../admin/doctor/checkup.ts';
+import type { DatabaseReport } from '../base/database-report.ts';
 import type { Logger } from '../base/log.ts';
 import type { Obstacle } from '../base/obstacles.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -26,6 +28,7 @@ export interface ConsoleNode {
   disk(): NodeVitals['disk'];
   workings(): NodeWorkings;
   setDrained(isDrained: boolean, onWarning: (warning: string) => void): Promise<void>;
+  redisDatabases(): readonly DatabaseReport[];
   onlyReadsRedis(words: readonly Uint8Array[]): boolean;
   /** Asks this node's own PostgreSQL servers; no rows where there is none. */
   queryPostgres(sql: string): Promise<readonly Row[]>;

@@ -46,6 +46,7 @@ function serviceWith(parts: Partial<ConsoleNode> = {}): ConsoleService {
     takeoverObstacles: async () => [],
     workings: () => IDLE_WORKINGS,
     moves: async () => [],
+    redisDatabases: () => [],
     setDrained: async () => undefined,
     ...parts,
   } as unknown as ConsoleNode);
@@ -112,6 +113,26 @@ test.each([
 ])('the statement %s is shown without passwords', async (statement, shown) => {
   const service = serviceWith({ queryPostgres: async () => [['1', 'a', 'b', 'active', '2000', statement]] });
   expect((await service.causes()).transactions[0]?.statement).toBe(shown);
+});
+
+test('clients are ranked by their recent requests, not by their connections or their past', async () => {
+  const clientAt = (address: string, requests: number) => ({
+    connection: {},
+    address,
+    library: '',
+    user: '',
+    requests,
+  });
+  const busy = clientAt('busy', 0);
+  const clients = [clientAt('many', 1e6), clientAt('many', 1e6), busy];
+  const door = { name: 'redis', state: 'closed', activity: () => ({ clients, slow: [], hotKeys: [] }) };
+  const service = serviceWith({ doors: [door], queryPostgres: async () => [] } as unknown as ConsoleNode);
+  const first = async () => {
+    busy.requests += 100;
+    return (await service.causes()).clients[0]?.address;
+  };
+  expect(await first()).toBe('many');
+  await expect.poll(first, { timeout: 25_000 }).toBe('busy');
 });
 
 test('the rates of the overview say whose part is missing', async () => {

@@ -83,6 +83,7 @@ function redisDoor({
     budget,
     memory,
     host: options.host,
+    keepalive_ms: options.keepalive_ms,
     handed,
     clusterPort: options.ports.redis,
     singlePort: options.ports.redisSingle,
@@ -91,6 +92,7 @@ function redisDoor({
     configuration: {
       'proto-max-bulk-len': String(options.bulkLength_bytes_max),
       maxclients: String(options.clients_max),
+      'tcp-keepalive': String(Math.floor(options.keepalive_ms / 1_000)),
     },
     seed: prng.uint32(),
   });
@@ -108,6 +110,7 @@ function cqlDoor({ options, budget, memory, cluster, clock, certificates, handed
     budget,
     memory,
     host: options.host,
+    keepalive_ms: options.keepalive_ms,
     handed,
     port: options.ports.cql,
     resolve: (name) => addressOfName(name, options.host),
@@ -140,6 +143,7 @@ function postgresDoor({
     budget,
     memory,
     host: options.host,
+    keepalive_ms: options.keepalive_ms,
     port: options.ports.postgres,
     readPort: options.ports.postgresRead,
     slowQuery_ms: options.slowSql_ms,

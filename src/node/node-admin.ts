@@ -72,6 +72,7 @@ export class NodeAdmin implements AdminSource {
       disk: () => diskUsage.space,
       workings: () => workingsOf(cluster, groups.all),
       setDrained: (isDrained, onWarning) => this.setDrained(isDrained, onWarning),
+      redisDatabases: () => redis.databases(),
       onlyReadsRedis: (words) => redis.onlyReads(words),
       queryPostgres: (sql) => servers.inspect(sql),
     });
@@ -114,7 +115,7 @@ export class NodeAdmin implements AdminSource {
       gatherCheckup(this.#parts.cluster, this.status()),
       this.plans.preview(),
     ]);
-    return { ...checkup, waits };
+    return { ...checkup, waits, redisDatabases: this.#parts.redis.databases() };
   }
 
   postgresCheckups(): Promise<readonly PostgresCheckup[]> {
@@ -204,6 +205,14 @@ export class NodeAdmin implements AdminSource {
       zone: zone ?? null,
       ...(fallbacks.length > 0 && { fallbacks }),
     });
+  }
+
+  redisSettings(): Record<string, string> {
+    return this.#parts.redis.settings.stored;
+  }
+
+  resetRedisSetting(name: string): Promise<void> {
+    return this.#parts.redis.settings.reset(name);
   }
 
   finishUpgrade(): ReturnType<AdminSource['finishUpgrade']> {

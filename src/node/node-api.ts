@@ -87,6 +87,8 @@ export interface NodeOptions {
   readonly walSegment_bytes: number;
   /** How long a request waits for a leader before it is refused. */
   readonly requestTimeout_ms: number;
+  /** The silence after which the doors probe a client's connection. */
+  readonly keepalive_ms: number;
   /** How long `drain` tries to hand leadership over before it gives up. */
   readonly drainTimeout_ms: number;
   /** Connections to the Redis ports; more are refused as Redis does. */

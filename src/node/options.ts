@@ -67,6 +67,7 @@ export function nodeOptionsFrom(
     flushInterval_ms: values['flush-interval-ms'],
     walSegment_bytes: values['wal-segment-bytes'],
     requestTimeout_ms: values['request-timeout-ms'],
+    keepalive_ms: values['keepalive-ms'],
     drainTimeout_ms: values['drain-timeout-ms'],
     snapshot_bytes_per_second: values['snapshot-bytes-per-second'],
     healAfter_ms: values['heal-after-ms'],

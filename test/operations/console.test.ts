@@ -430,6 +430,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await ui.shows('Hot keys', 'shop.carts (7)CQL');
       await ui.shows('Hot tablets', /node-\d.*\/s/);
       await ui.shows('Clients', /127\.0\.0\.1Redisioredis/);
+      await ui.shows('Redis databases', /0.*nonenoeviction[\d,]+0/);
       if (sql !== null) await ui.shows('Long SQL transactions', /idle in transaction.*left open/);
       clearInterval(load);
       await ui.expectAccessible();

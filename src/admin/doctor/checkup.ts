@@ -1,4 +1,5 @@
 /** What `folkmoot doctor` goes by, and what it finds. The JSON of `/api/doctor`: fields may be added, none is renamed or removed. */
+import type { DatabaseReport } from '../../base/database-report.ts';
 import type { Obstacle } from '../../base/obstacles.ts';
 import type { BackupHealth } from '../../cluster/backup/backup-health.ts';
 import type { NodeId, Slot } from '../../cluster/view.ts';
@@ -24,6 +25,8 @@ export interface Checkup {
   readonly waits?: readonly WaitReport[];
   /** Left out by the console, which asks again and again. */
   readonly postgres?: readonly PostgresCheckup[];
+  /** As the node that was asked knows them. */
+  readonly redisDatabases?: readonly DatabaseReport[];
   /** What a standby would meet if it took over. */
   readonly takeover?: readonly Obstacle[];
 }
@@ -173,6 +176,7 @@ export type FindingCode =
   | 'standby-promoted'
   | 'standby-unready'
   | 'hot-slot'
+  | 'redis-full'
   | 'login-unavailable';
 
 export interface Finding {

@@ -8,6 +8,7 @@ import { postgresFindings } from './data-findings.ts';
 import { heartbeatFindings } from './heartbeat-findings.ts';
 import { deadNodeFindings, machineFindings, memberFindings } from './node-findings.ts';
 import { placementFindings } from './placement-findings.ts';
+import { redisFindings } from './redis-findings.ts';
 import { standbyFindings } from './standby-findings.ts';
 import { hotSlotFindings, tabletFindings } from './tablet-findings.ts';
 import { takeoverFindings } from './takeover-findings.ts';
@@ -26,6 +27,7 @@ const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   placementFindings,
   preferredZoneFindings,
   hotSlotFindings,
+  redisFindings,
   backupFindings,
   standbyFindings,
   takeoverFindings,

@@ -14,6 +14,7 @@ export type CommandName =
   | 'remove'
   | 'replication-factor'
   | 'prefer-zone'
+  | 'redis'
   | 'upgrade'
   | 'clone'
   | 'recover'
@@ -80,6 +81,7 @@ export const CLIENT: readonly CommandName[] = [
   'remove',
   'replication-factor',
   'prefer-zone',
+  'redis',
   'upgrade',
   'pg',
   'user',

@@ -63,6 +63,18 @@ export const TIMING_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  'keepalive-ms': {
+    group: 'Timing',
+    type: 'integer',
+    default: 300_000,
+    min: 1_000,
+    max: 7_200_000,
+    placeholder: 'MS',
+    description:
+      "How long a client's connection to any door may be silent before TCP keepalive probes it, rounded down to seconds. Keep it below the idle timeout of load balancers and NAT.",
+    commands: LOCAL,
+    reloadable: false,
+  },
   'request-timeout-ms': {
     group: 'Timing',
     type: 'integer',

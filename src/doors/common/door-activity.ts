@@ -9,6 +9,10 @@ export interface DoorTraffic {
 }
 
 export interface DoorClient {
+  /** The same object for as long as the client is connected. */
+  readonly connection: object;
+  /** Since it has connected. */
+  readonly requests: number;
   readonly address: string;
   /** As the client has named itself; empty when it has not. */
   readonly library: string;

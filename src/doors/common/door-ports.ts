@@ -21,6 +21,8 @@ export interface ListenOptions {
   readonly logger: Logger;
   /** The address to listen on. */
   readonly host: string;
+  /** The silence after which a connection is probed: a client whose machine vanishes sends no FIN. Left out: the system's. */
+  readonly keepalive_ms?: number | undefined;
   /** Shared by the doors of a node; no limit when left out. */
   readonly budget?: ConnectionBudget;
   /** Likewise. */
@@ -40,8 +42,6 @@ interface Listener {
 
 const BACKLOG = 1_024;
 const DRAIN_CHECK_MS = 20;
-/** A client whose machine vanishes sends no FIN, and would keep its locks for ever. The time is Redis's `tcp-keepalive`. */
-const KEEPALIVE_MS = 300_000;
 
 export class DoorPorts {
   readonly memory: ClientMemory;
@@ -53,7 +53,12 @@ export class DoorPorts {
   constructor(options: ListenOptions, socketOptions: ServerOpts = {}) {
     this.#options = options;
     this.memory = options.memory ?? new ClientMemory(options.clock);
-    this.#socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS, ...socketOptions };
+    this.#socketOptions = {
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: options.keepalive_ms,
+      ...socketOptions,
+    };
   }
 
   /** The ports that accept connections, with the numbers that the system gave them. */
@@ -114,7 +119,7 @@ export class DoorPorts {
   /** As a server of this process would have set up a socket that it had accepted. */
   #configured(socket: Socket): Socket {
     socket.allowHalfOpen = this.#socketOptions.allowHalfOpen === true;
-    return socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
+    return socket.setNoDelay(true).setKeepAlive(true, this.#options.keepalive_ms);
   }
 
   /** Stops accepting, then polls `isEmpty` until it is true or the time is up. */

@@ -1,19 +1,16 @@
-/**
- * The keys that are used most, from a sample of the commands, and only while somebody keeps asking. It counts as Misra and Gries
- * do ("Finding repeated elements", 1982): in fixed memory, and never too high.
- */
+/** The keys that are used most, from a sample of the commands, and only while somebody keeps asking. */
 import type { Clock } from '../../base/clock.ts';
 import type { DoorActivity } from './door-activity.ts';
+import { HeavyKeys } from './heavy-keys.ts';
 import { SAMPLE_EVERY } from './request-monitor.ts';
 
-const KEYS_MAX = 256;
-const KEY_BYTES_MAX = 256;
+const KEYS_MAX = 512;
 const SHOWN_MAX = 20;
 const WINDOW_MS = 10_000;
 
 export class HotKeys {
   readonly #clock: Clock;
-  #counts = new Map<string, number>();
+  #counts = new HeavyKeys(KEYS_MAX);
   #since_ms = 0;
   #until_ms = Number.NEGATIVE_INFINITY;
   /** Of the last whole window; null during the first. */
@@ -28,17 +25,7 @@ export class HotKeys {
   }
 
   count(bytes: Buffer): void {
-    const key = bytes.toString('latin1', 0, KEY_BYTES_MAX);
-    const counts = this.#counts;
-    const count = counts.get(key);
-    if (count !== undefined || counts.size < KEYS_MAX) {
-      counts.set(key, (count ?? 0) + 1);
-      return;
-    }
-    for (const [other, left] of counts) {
-      if (left === 1) counts.delete(other);
-      else counts.set(other, left - 1);
-    }
+    this.#counts.add(bytes, 1);
   }
 
   /** The first call begins the counting, and has nothing to say. */
@@ -47,18 +34,17 @@ export class HotKeys {
     if (!this.isWatched) this.#begin(now_ms, null);
     this.#until_ms = now_ms + WINDOW_MS;
     const seconds = Math.max(1, (now_ms - this.#since_ms) / 1_000);
-    const current = [...this.#counts]
+    const current = this.#counts
+      .top(SHOWN_MAX)
       // Any key may be drawn once.
       .filter(([, count]) => count > 1)
-      .sort(([, a], [, b]) => b - a)
-      .slice(0, SHOWN_MAX)
       .map(([key, count]) => ({ key, requests_per_s: (count * SAMPLE_EVERY) / seconds }));
     if (now_ms - this.#since_ms >= WINDOW_MS) this.#begin(now_ms, current);
     return this.#last ?? current;
   }
 
   #begin(now_ms: number, last: DoorActivity['hotKeys'] | null): void {
-    this.#counts = new Map();
+    this.#counts = new HeavyKeys(KEYS_MAX);
     this.#since_ms = now_ms;
     this.#last = last;
   }

@@ -165,8 +165,9 @@ export class CqlDoor implements Door {
   }
 
   activity(): DoorActivity {
-    const clients = [...this.#connections].map(({ remote, driver, driverVersion, user }) => {
-      return { address: remote, library: `${driver} ${driverVersion}`.trim(), user };
+    const clients = [...this.#connections].map((connection) => {
+      const { remote: address, driver, driverVersion, user, requestCount: requests } = connection;
+      return { connection, address, library: `${driver} ${driverVersion}`.trim(), user, requests };
     });
     return { clients, slow: this.#context.slowQueries.recent, hotKeys: this.#options.rows.hotPartitions.top() };
   }

@@ -219,8 +219,9 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   }
 
   activity(): DoorActivity {
-    const clients = [...this.#sessions.values()].map(({ address, settings, pool }) => {
-      return { address, library: settings.get('application_name') ?? '', user: pool.user };
+    const clients = [...this.#sessions.values()].map((connection) => {
+      const { address, settings, pool, requestCount: requests } = connection;
+      return { connection, address, library: settings.get('application_name') ?? '', user: pool.user, requests };
     });
     return { clients, slow: this.slow.recent, hotKeys: [] };
   }

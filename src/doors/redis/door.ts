@@ -4,6 +4,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
+import type { DatabaseReport } from '../../base/database-report.ts';
 import { Lobby } from '../../base/lobby.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
@@ -29,6 +30,7 @@ import { RedisBackground } from './background.ts';
 import { Blocking } from './blocking/blocking.ts';
 import { commandSpecs } from './commands/all.ts';
 import { performForSibling } from './commands/client.ts';
+import { serveHotKeys } from './commands/server-hotkeys.ts';
 import { Connection, type ConnectionContext } from './connection/connection.ts';
 import { ReadRun } from './connection/read-run.ts';
 import { Evictor } from './eviction/evictor.ts';
@@ -54,6 +56,7 @@ import { ClientRegistry } from './server/client-registry.ts';
 import { ClusterSettings, SETTINGS_SECTION } from './server/cluster-settings.ts';
 import { Configuration } from './server/configuration.ts';
 import type { ClientConnection, DoorServices, PortKind } from './server/connection-view.ts';
+import { databaseReports } from './server/database-reports.ts';
 import { SiblingClients } from './server/sibling-clients.ts';
 import { StartUp } from './start-up.ts';
 import { registerRedisMetrics } from './stats/metrics.ts';
@@ -181,7 +184,14 @@ export class RedisDoor implements Door {
       logger,
       prng,
       configuration,
-      clusterSettings: new ClusterSettings(options.catalog, configuration, () => executor.settingsChanged()),
+      clusterSettings: new ClusterSettings({
+        catalog: options.catalog,
+        router,
+        phase,
+        configuration,
+        onChange: () => executor.settingsChanged(),
+      }),
+      rpc: options.rpc,
       clients,
       siblings: new SiblingClients(router, options.rpc, deadline_ms, (request) =>
         performForSibling(this.#services, request),
@@ -202,6 +212,7 @@ export class RedisDoor implements Door {
       startedWall_ms: clock.wall_ms(),
       ports: () => ({ cluster: this.clusterPort, single: this.singlePort }),
     };
+    serveHotKeys(this.#services);
     this.#ports.memory.watch(() => this.#connections);
     const flushes = new FlushQueue(clock);
     const hotKeys = new HotKeys(clock);
@@ -229,8 +240,11 @@ export class RedisDoor implements Door {
       this.#evictor.wake();
       this.#idleCheck.wake();
     };
-    // Not while the catalog is being applied: blocked clients run commands.
-    executor.databases.onSwap = () => clock.endOfTurn(() => this.#databasesSwapped());
+    executor.databases.onSwap = () => {
+      executor.settingsChanged();
+      // Not while the catalog is being applied: blocked clients run commands.
+      clock.endOfTurn(() => this.#databasesSwapped());
+    };
     this.#startUp = new StartUp({
       clock,
       topology,
@@ -267,10 +281,19 @@ export class RedisDoor implements Door {
   }
 
   activity(): DoorActivity {
-    const clients = [...this.#connections].map(({ remoteHost, libraryName, libraryVersion, user }) => {
-      return { address: remoteHost, library: `${libraryName} ${libraryVersion}`.trim(), user };
+    const clients = [...this.#connections].map((connection) => {
+      const { remoteHost: address, libraryName, libraryVersion, user, commandCount: requests } = connection;
+      return { connection, address, library: `${libraryName} ${libraryVersion}`.trim(), user, requests };
     });
     return { clients, slow: this.#services.executor.slowLog.recent(), hotKeys: this.#host.hotKeys.top() };
+  }
+
+  databases(): DatabaseReport[] {
+    return databaseReports(this.#services);
+  }
+
+  get settings(): Pick<ClusterSettings, 'stored' | 'reset'> {
+    return this.#services.clusterSettings;
   }
 
   clientsOfLanes(lanes: ReadonlySet<number>): LaneClient[] {

@@ -47,7 +47,6 @@ export class OfflineExecutor {
       blocking: { self: 0, queues: new WaitQueues(() => undefined) },
       configuration: { eventClasses: '' },
       databases: { numberOf: (database) => database },
-      statistics: { evictedKeys: 0 },
       meter: undefined,
       // What it makes may be restored into a cluster whose version is held.
       hasVersion: () => false,

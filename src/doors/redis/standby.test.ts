@@ -139,6 +139,16 @@ it('forgets the sizes of its own keys when it takes those of another cluster', a
   expect(await client.line('SET b 1')).toBe('OK');
 });
 
+it('takes the settings and limits of its primary, and keeps a setting of its own on the node', async () => {
+  await writer.line('CONFIG SET db2-maxmemory 50000 timeout 300');
+  enter('following');
+  expect(await client.line('CONFIG SET slowlog-max-len 7')).toBe('OK');
+  step();
+  const values = ['timeout', '300', 'db2-maxmemory', '50000', 'slowlog-max-len', '7'];
+  expect(await client.line('CONFIG GET timeout db2-maxmemory slowlog-max-len')).toEqual(values);
+  expect(await client.line('CONFIG SET db2-maxmemory 1')).toBe(READONLY);
+});
+
 it('tells a range with keys from one with elements or rows', () => {
   const elements = elementPrefix(7, '0123456789');
   expect(slotsWithMetaIn(elements, afterPrefix(elements))).toEqual([]);

@@ -105,6 +105,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   #pinReason: PinReason | null = null;
   /** When the request that runs was first taken; 0 while there is none. */
   #requestAt_ms = 0;
+  requestCount = 0;
   /** The client has gone, with a goodbye or with nothing left to run. As in PostgreSQL, what it has sent before is still run. */
   #isLeaving = false;
   wasKeptReadOnly = false;
@@ -400,6 +401,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     const claim = this.#claim;
     claim.pause_ms = this.#requestAt_ms - claim.answeredAt_ms;
     claim.answeredAt_ms = this.#requestAt_ms + took_ms;
+    this.requestCount += 1;
     statistics.monitor.took(took_ms);
     if (slow.takes(took_ms)) slow.add(this.lastStatement.text, this.pool.user, this.address, took_ms);
     this.lastStatement.set(null);

@@ -23,12 +23,12 @@ const KEYLESS: Readonly<Record<Subject, string>> = {
     psubscribe publish pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe subscribe
     unsubscribe`,
   'other connections':
-    'client|import-source client|kill client|list client|no-evict client|pause client|unblock client|unpause monitor slowlog|get commandlog|get',
+    'client|import-source client|kill client|list client|no-evict client|pause client|unblock client|unpause monitor slowlog|get commandlog|get hotkeys|get',
   'the node': `
     bgrewriteaof bgsave cluster|count-failure-reports cluster|getslotmigrations cluster|info cluster|keyslot cluster|links cluster|myid
     cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slots command command|count command|docs
     command|getkeys command|getkeysandflags command|info command|list commandlog|len commandlog|reset config|get
-    config|resetstat config|set function|delete function|dump function|flush function|list function|load function|restore function|stats info lastsave latency|doctor latency|graph latency|histogram latency|history
+    config|resetstat config|rewrite config|set hotkeys|reset hotkeys|start hotkeys|stop function|delete function|dump function|flush function|list function|load function|restore function|stats info lastsave latency|doctor latency|graph latency|histogram latency|history
     latency|latest latency|reset lolwut memory|doctor memory|malloc-stats memory|purge memory|stats module|list pfselftest role save
     script|exists script|flush script|load script|show slowlog|len slowlog|reset time
     cluster|slot-stats debug|loadaof debug|reload debug|set-active-expire`,

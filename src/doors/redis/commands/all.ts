@@ -47,6 +47,7 @@ import * as searchAliases from './search-aliases.ts';
 import * as searchSteps from './search-steps.ts';
 import * as config from './server-config.ts';
 import { debug } from './server-debug.ts';
+import { hotKeys } from './server-hotkeys.ts';
 import { latency } from './server-latency.ts';
 import * as misc from './server-misc.ts';
 import * as observe from './server-observe.ts';
@@ -135,7 +136,7 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   command,
   config,
   observe,
-  { latency, debug },
+  { latency, debug, hotKeys },
   acl,
   cluster,
   refused,

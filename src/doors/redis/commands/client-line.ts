@@ -38,6 +38,9 @@ export function clientLine(client: ClientConnection, now_ms: number): string {
     `resp=${client.resp3 ? 3 : 2}`,
     `lib-name=${client.libraryName}`,
     `lib-ver=${client.libraryVersion}`,
+    `tot-net-in=${client.bytesIn}`,
+    `tot-net-out=${client.bytesOut}`,
+    `tot-cmds=${client.commandCount}`,
   ].join(' ');
 }
 

@@ -185,7 +185,8 @@ export const importStep = {
     const { keyspace, slot, request, reply } = context;
     const key = context.key(1);
     const mode = request.string(2);
-    if (mode !== 'MOVE') context.requireMemory();
+    // Under one limit for all databases, a move adds nothing.
+    if (mode !== 'MOVE' || (context.meter?.limits.length ?? 1) > 1) context.requireMemory();
     const isFree = mode === 'REPLACE' || keyspace.find(slot, key) === undefined;
     if (isFree) writeValue(context, key, gatherDump(request.bytes(4)), context.number(3));
     const value = isFree ? keyspace.findStored(slot, key) : undefined;

@@ -29,7 +29,7 @@ function findKey(context: CommandContext): Buffer | undefined {
 }
 
 export function idleTime_s({ meter, slot, now_ms }: CommandContext, key: string): number {
-  return meter === undefined ? 0 : Math.floor((now_ms - meter.accessOf(slot, key, now_ms).used_ms) / 1_000);
+  return !meter?.tracksUse(slot) ? 0 : Math.floor((now_ms - meter.accessOf(slot, key, now_ms).used_ms) / 1_000);
 }
 
 const shared = {
@@ -62,7 +62,7 @@ const freq = {
   run(context: CommandContext): void {
     const { meter, slot, now_ms } = context;
     if (findKey(context) === undefined) context.reply.null();
-    else if (meter?.policy.order === 'lfu')
+    else if (meter?.limitOf(slot).policy.order === 'lfu')
       context.reply.integer(meter.accessOf(slot, context.key(2), now_ms).frequency);
     else {
       throw replyError(

@@ -25,7 +25,6 @@ describe('the arguments of a search', () => {
       blocking: { self: 1, queues: new WaitQueues(() => undefined) },
       configuration: { eventClasses: '' },
       databases: { numberOf: (physical) => physical },
-      statistics: { evictedKeys: 0 },
       meter: undefined,
       hasVersion: () => true,
       pubsub: { isTracked: false, reach: () => 0 },

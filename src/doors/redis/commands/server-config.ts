@@ -6,7 +6,7 @@ import { globMatches } from '../keys/glob.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
-import { CLUSTER_SETTINGS, failed } from '../server/configuration.ts';
+import { failed } from '../server/configuration.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 import { helpCommand } from '../table/help.ts';
@@ -34,7 +34,7 @@ function effectiveValue(connection: ClientConnection, name: string, value: strin
   return value;
 }
 
-/** Changes this node's settings. Returns a promise if one of the whole cluster is among them. */
+/** Returns a promise if a setting of the whole cluster is among them. */
 function setAll({ door }: ClientConnection, request: Request): Promise<void> | undefined {
   if (request.count % 2 !== 0) throw replyError(ErrorText.syntax);
   const pairs: [string, string][] = [];
@@ -46,18 +46,37 @@ function setAll({ door }: ClientConnection, request: Request): Promise<void> | u
     if (/^min-(replicas|slaves)-to-write$/.test(name) && Number(value) > certainReplicas(door))
       throw failed(name, `${fewerReplicasText(door)}; raise the replication factor for more`);
   }
-  const common = values.filter(([name]) => CLUSTER_SETTINGS.includes(name));
-  const applyOwn = (): void => door.configuration.apply(values.filter((pair) => !common.includes(pair)));
-  if (common.length > 0) return door.clusterSettings.set(common).then(applyOwn);
-  applyOwn();
-  return undefined;
+  return door.clusterSettings.set(values);
+}
+
+function rewrite({ door }: ClientConnection): Promise<void> | undefined {
+  const { obstacle } = door.clusterSettings;
+  if (obstacle !== null) throw replyError(`ERR CONFIG REWRITE failed: ${obstacle}`);
+  return door.clusterSettings.rewrite();
+}
+
+/** A transaction cannot wait for the catalog, so there the change takes effect just after it. */
+function waysOf(change: typeof setAll): Pick<CommandSpec, 'answer' | 'start'> {
+  return {
+    answer(connection, request, reply): void {
+      change(connection, request)?.catch((error: unknown) =>
+        connection.door.logger.warn({ error }, 'redis: a transaction could not change settings of the cluster'),
+      );
+      reply.ok();
+    },
+    start(connection, request, pending): void {
+      const stored = change(connection, request)?.then(() => Constant.ok);
+      if (stored === undefined) pending.finishWith(Constant.ok);
+      else changesAll(pending, stored);
+    },
+  };
 }
 
 export const config = {
   name: 'CONFIG',
   group: 'server',
   since: '2.0.0',
-  summary: 'Settings of this node.',
+  summary: 'Settings of the Redis door.',
   complexity: 'Depends on subcommand.',
   arity: -2,
   flags: [],
@@ -84,10 +103,10 @@ export const config = {
       'CONFIG',
       'server',
       '5.0.0',
-      ['GET <pattern> [...]', 'Return settings of this node and their values.'],
-      ['SET <setting> <value> [...]', 'Change settings. Most belong to this node and last until it is restarted.'],
+      ['GET <pattern> [...]', 'Return settings and their values.'],
+      ['SET <setting> <value> [...]', 'Change settings. Those that have an effect are stored for the whole cluster.'],
       ['RESETSTAT', 'Set the counters of INFO to zero.'],
-      ['REWRITE', 'Not supported: settings live in the configuration of the node.'],
+      ['REWRITE', 'Store what was set on this node before the cluster could store it.'],
     ),
     {
       ...shared,
@@ -109,9 +128,10 @@ export const config = {
       ...shared,
       name: 'REWRITE',
       since: '2.8.0',
-      summary: 'Not supported.',
+      summary: 'Stores the settings that this node has taken before the cluster could store them.',
       arity: 2,
-      refusal: 'ERR The server is running without a config file',
+      note: 'Seldom has anything to do, since CONFIG SET stores a setting at once.',
+      ...waysOf(rewrite),
     },
     {
       ...shared,
@@ -121,21 +141,7 @@ export const config = {
       arity: -4,
       tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
       note: 'See [Settings](#settings).',
-      answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
-        setAll(connection, request)?.catch((error: unknown) =>
-          connection.door.logger.warn({ error }, 'redis: a transaction could not change settings of the cluster'),
-        );
-        reply.ok();
-      },
-      start(connection, request, pending): void {
-        const change = setAll(connection, request);
-        if (change === undefined) pending.finishWith(Constant.ok);
-        else
-          changesAll(
-            pending,
-            change.then(() => Constant.ok),
-          );
-      },
+      ...waysOf(setAll),
     },
   ],
 } as const satisfies CommandSpec;

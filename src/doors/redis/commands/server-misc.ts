@@ -44,7 +44,7 @@ export const info = {
   note: 'In a script it counts no keys.',
   startsInTransaction: 'after',
   answerInScript(door: ClientConnection['door'], request: Request, reply: ReplyWriter): void {
-    reply.verbatim(infoText({ door, kind: 'single', isLoading: false }, sectionsOf(request), []));
+    reply.verbatim(infoText({ door, kind: 'single', isLoading: false, database: 0 }, sectionsOf(request), []));
   },
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     const sections = sectionsOf(request);

@@ -5,7 +5,7 @@ import { type ReplyTree, writeTree } from '../protocol/reply-tree.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { MODULES } from '../protocol/version.ts';
-import { memoryNow, meteredBytes } from '../server/info.ts';
+import { limitOf, memoryNow } from '../server/info.ts';
 import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
 import { helpCommand } from '../table/help.ts';
 import { memoryUsage } from './generic-object.ts';
@@ -87,12 +87,14 @@ export const commandlog = {
   ),
 } as const satisfies CommandSpec;
 
-const memoryDoctor: Answer = ({ door }, _request, reply) => {
-  const { meter } = door.executor;
+const memoryDoctor: Answer = (connection, _request, reply) => {
+  const limit = limitOf(connection);
   const lines = [`This node holds ${memoryNow().resident} bytes of memory. Keys are stored on disk.`];
-  if (meter !== undefined)
-    lines.push(`The cluster's keys take ${meter.usedBytes} bytes; maxmemory is ${meter.policy.bytes_max}.`);
-  if (meter?.isExhausted) lines.push('Writes are refused: raise maxmemory, change maxmemory-policy or delete keys.');
+  if (limit !== undefined)
+    lines.push(
+      `The keys under this database's limit take ${limit.usedBytes} bytes; maxmemory is ${limit.policy.bytes_max}.`,
+    );
+  if (limit?.isExhausted) lines.push('Writes are refused: raise maxmemory, change maxmemory-policy or delete keys.');
   reply.verbatim(`${lines.join('\n')}\n`);
 };
 
@@ -110,7 +112,7 @@ const memoryStats: Answer = (connection, _request, reply) => {
     ],
     ['aof.buffer', 0],
     ['overhead.total', memory.heap],
-    ['dataset.bytes', meteredBytes(connection) ?? memory.used - memory.heap],
+    ['dataset.bytes', limitOf(connection)?.usedBytes ?? memory.used - memory.heap],
     ['allocator.allocated', memory.used],
     ['allocator.active', memory.used],
     ['allocator.resident', memory.resident],

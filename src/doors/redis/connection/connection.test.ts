@@ -241,7 +241,7 @@ describe('CLIENT', () => {
     const lines = ((await client.line('CLIENT LIST')) as string).trim().split('\n');
     expect(lines).toHaveLength(2);
     expect(lines[0]).toMatch(
-      /^id=100000000001 addr=127\.0\.0\.1:\d+ laddr=127\.0\.0\.1:\d+ .*name=me .*cmd=client\|list .*lib-name=mine lib-ver=1\.0$/,
+      /^id=100000000001 addr=127\.0\.0\.1:\d+ laddr=127\.0\.0\.1:\d+ .*name=me .*cmd=client\|list .*lib-name=mine lib-ver=1\.0 tot-net-in=\d+ tot-net-out=15 tot-cmds=4$/,
     );
     expect(await client.line('CLIENT SETINFO lib-foo x')).toBe("-ERR Unrecognized option 'lib-foo'");
   });

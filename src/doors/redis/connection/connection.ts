@@ -111,6 +111,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
   lastCommand = 'NULL';
   lastActive_ms: number;
   commandCount = 0;
+  bytesIn = 0;
   bytesOut = 0;
   /** Set while it is in the door's list of connections to flush. */
   flushPending = false;
@@ -276,6 +277,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
     if (this.#state.isClosing) return;
     this.lastActive_ms = this.door.clock.wall_ms();
     const statistics = this.door.statistics;
+    this.bytesIn += chunk.length;
     statistics.bytesIn += chunk.length;
     statistics.readsProcessed += 1;
     this.#host.memory.noteTraffic(chunk.length + this.#parser.heapBytes);
@@ -531,7 +533,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
 
   #count(commands = 1): void {
     this.commandCount += commands;
-    this.door.statistics.commandsProcessed += commands;
+    this.door.statistics.noteCommands(this.database, commands);
   }
 
   observe(command: ConnectionCommand, request: Request): void {

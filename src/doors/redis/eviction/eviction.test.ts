@@ -10,7 +10,7 @@ import { Keyspace } from '../keys/keyspace.ts';
 import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
-import { EMPTY_BYTES, MemoryMeter } from './memory-meter.ts';
+import { EMPTY_BYTES, MemoryLimit } from './memory-limit.ts';
 import { Segment, Usage } from './segment.ts';
 
 const PATIENCE = { timeout: 25_000 };
@@ -144,7 +144,7 @@ test('while others keep the cluster full, reads do not wait and a write waits on
 }) => {
   await client.line('CONFIG SET maxmemory 1gb maxmemory-policy allkeys-lru');
   expect(await client.last('ACL SETUSER some on nopass ~k* +@all|AUTH some any')).toBe('OK');
-  const pressure = vi.spyOn(MemoryMeter.prototype, 'pressure').mockReturnValue('wait');
+  const pressure = vi.spyOn(MemoryLimit.prototype, 'pressure').mockReturnValue('wait');
   const submit = vi.spyOn(CommandOperation.prototype, 'submit');
   onTestFinished(() => {
     for (const spy of [pressure, submit]) spy.mockRestore();

@@ -1,5 +1,5 @@
 /**
- * Keeps the cluster below `maxmemory`. Every node collects the leaders' sizes. One node also compares their candidates
+ * Keeps the keys below their limits. Every node collects the leaders' sizes. One node also compares their candidates
  * and tells each leader how many to evict, so that the coldest keys go wherever they are (docs/internals/eviction.md).
  */
 import type { Job } from '../../../base/scheduler.ts';
@@ -7,6 +7,7 @@ import { askLeader } from '../execution/fan-out.ts';
 import { errorText, integerRows } from '../protocol/resp-reader.ts';
 import type { DoorServices } from '../server/connection-view.ts';
 import { KEPT_MAX } from './candidate-pool.ts';
+import type { MemoryLimit } from './memory-limit.ts';
 import type { MemoryMeter } from './memory-meter.ts';
 
 const PERIOD_MS = 100;
@@ -31,8 +32,6 @@ export class Evictor implements Job {
   #isRunning = false;
   #isStopped = false;
   #shortPauses = 0;
-  /** The mean size of the keys that were evicted last. */
-  #keyBytes = 256;
 
   constructor(door: DoorServices, isHeld: () => boolean) {
     this.#door = door;
@@ -76,14 +75,21 @@ export class Evictor implements Job {
     if (meter === undefined || this.#isStopped || this.#isHeld()) return false;
     await this.#collectSizes(meter);
     const { nodes, self } = this.#door.topology.view();
-    if (meter.excessBytes <= 0 || nodes.some(({ id, alive }) => alive && id < self)) return false;
-    const wanted = Math.ceil(meter.excessBytes / this.#keyBytes);
+    if (nodes.some(({ id, alive }) => alive && id < self)) return false;
+    const over = meter.limits.filter(({ excessBytes }) => excessBytes > 0);
+    return (await Promise.all(over.map((limit) => this.#shrink(meter, limit)))).includes(true);
+  }
+
+  /** True when more is to be evicted. */
+  async #shrink(meter: MemoryMeter, limit: MemoryLimit): Promise<boolean> {
+    const wanted = Math.ceil(limit.excessBytes / limit.keyBytes);
     const count = Math.min(ROUND_KEYS_MAX, Math.max(ROUND_KEYS_MIN, wanted));
-    const offers = await this.#collectOffers(meter, count);
+    const offers = await this.#collectOffers(meter, limit, count);
     // A tablet without a leader may have held that up for seconds.
     await this.#collectSizes(meter);
-    const victims = bestOf(offers, count);
-    return (await this.#evict(meter, victims)) && (wanted > ROUND_KEYS_MIN || victims.length < wanted);
+    // A database may have got another limit meanwhile.
+    const victims = bestOf(offers, count).filter(({ slot }) => meter.limitOf(slot) === limit);
+    return (await this.#evict(meter, limit, victims)) && (wanted > ROUND_KEYS_MIN || victims.length < wanted);
   }
 
   async #collectSizes(meter: MemoryMeter): Promise<void> {
@@ -95,18 +101,18 @@ export class Evictor implements Job {
       for (const row of integerRows(await askLeader(this.#door, slot, '@USAGE'))) meter.takeReport(row);
     };
     await Promise.all([...slotOfNode.values()].map(collect));
-    if (meter.pressure() === 'wait') this.#shortPauses = SHORT_PAUSES;
+    if (meter.limits.map((limit) => limit.pressure()).includes('wait')) this.#shortPauses = SHORT_PAUSES;
   }
 
   /** Each segment samples in proportion to its size. Its best offer comes first. */
-  async #collectOffers(meter: MemoryMeter, count: number): Promise<Offer[][]> {
+  async #collectOffers(meter: MemoryMeter, limit: MemoryLimit, count: number): Promise<Offer[][]> {
     const { topology, prng } = this.#door;
-    const asked = [...meter.segments.values()].map(async (segment): Promise<Offer[]> => {
+    const asked = meter.segmentsUnder(limit).map(async (segment): Promise<Offer[]> => {
       const slot = segment.first;
       const tablet = topology.tabletOf(slot);
-      const evictable = meter.evictableBytes(segment);
+      const evictable = limit.evictableBytes(segment);
       if (evictable === 0 || tablet === undefined || !topology.isLed(tablet)) return [];
-      const share = Math.floor(count * Math.min(1, evictable / meter.evictableBytes()) + prng.fraction());
+      const share = Math.floor(count * Math.min(1, evictable / limit.evictableBytes()) + prng.fraction());
       const reply = await askLeader(this.#door, slot, '@SAMPLE', String(share));
       return integerRows(reply).map(([rank = 0, bytes = 0]) => ({ slot, rank, bytes }));
     });
@@ -114,8 +120,8 @@ export class Evictor implements Job {
   }
 
   /** Takes offers until they cover the excess. False when there was none, or a leader failed. */
-  async #evict(meter: MemoryMeter, offers: readonly Offer[]): Promise<boolean> {
-    const { excessBytes, policy } = meter;
+  async #evict(meter: MemoryMeter, limit: MemoryLimit, offers: readonly Offer[]): Promise<boolean> {
+    const { excessBytes, policy } = limit;
     const counts = new Map<number, number>();
     let freed = 0;
     let rank_max = 0;
@@ -126,7 +132,7 @@ export class Evictor implements Job {
       // If the leader's next report fails, the same excess must not be evicted again.
       if (!meter.leads(slot)) meter.segmentOf(slot).add(-bytes, policy.scope === 'volatile' ? -bytes : 0);
       rank_max = rank;
-      this.#keyBytes = freed / (index + 1);
+      limit.keyBytes = freed / (index + 1);
     }
     const replies = await Promise.all(
       [...counts].map(([slot, count]) => askLeader(this.#door, slot, '@EVICT', String(count), String(rank_max))),

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { TestClock } from '../../../base/test-clock.test-support.ts';
 import type { Topology } from '../execution/topology.ts';
-import { EMPTY_BYTES, MemoryMeter } from './memory-meter.ts';
+import { MemoryMeter } from './memory-meter.ts';
 import type { EvictionPolicy } from './policy.ts';
 
 /** On a node that leads nothing. */
@@ -13,13 +13,15 @@ function meterOf(...spans: [number, number][]) {
     tabletOf: (slot: number) => topology.view().tablets.findLast(({ slotFirst }) => slotFirst <= slot),
   };
   const clock = new TestClock();
-  const meter = new MemoryMeter(
-    { eviction: { bytes_max: 1e6 } as EvictionPolicy },
-    topology as unknown as Topology,
-    new Prng(1),
+  const meter = new MemoryMeter({
+    settings: { eviction: { bytes_max: 1e6 } as EvictionPolicy, databaseEviction: [] },
+    topology: topology as unknown as Topology,
+    prng: new Prng(1),
     clock,
-  );
-  return { meter, clock, topology, used: () => meter.segments && meter.usedBytes - EMPTY_BYTES };
+    numberOf: (physical) => physical,
+    evicted: () => undefined,
+  });
+  return { meter, clock, topology, used: () => meter.segments && meter.bytesOfDatabase(0) };
 }
 
 test('no byte counts twice while the halves of a tablet are reported one by one, or its old size comes late', () => {
@@ -42,7 +44,7 @@ test('writers that have waited in vain wait again only when the evictor has caug
   const { meter, clock } = meterOf([0, 99]);
   const pressureAt = (share: number): string => {
     meter.takeReport([0, share * 1e6, 0, 99]);
-    return meter.pressure();
+    return meter.limitOf(0).pressure();
   };
   expect([1.05, 1.2].map(pressureAt)).toEqual(['none', 'wait']);
   clock.monotonicOffset_ms += 2_000;

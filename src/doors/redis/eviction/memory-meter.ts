@@ -1,5 +1,5 @@
 /**
- * What one node knows for `maxmemory`: the sizes of all segments of the cluster, and the use of the keys that it leads
+ * What one node knows for the limits of keys: the sizes of all segments of the cluster, and the use of the keys that it leads
  * (docs/internals/eviction.md). It exists only while a limit or a policy is set.
  */
 import type { Clock } from '../../../base/clock.ts';
@@ -7,65 +7,66 @@ import type { Prng } from '../../../base/prng.ts';
 import type { TabletView } from '../../../cluster/view.ts';
 import { Outcome, type Transaction } from '../../../tablet/operation.ts';
 import type { Topology } from '../execution/topology.ts';
-import { isDatabaseSlot } from '../keys/databases.ts';
+import { DATABASE_COUNT, databaseOf, isDatabaseSlot } from '../keys/databases.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { AccessTable, type KeyAccess } from './access-table.ts';
 import { CandidatePool } from './candidate-pool.ts';
-import type { EvictionPolicy } from './policy.ts';
+import { MemoryLimit } from './memory-limit.ts';
+import { type EvictionPolicy, isSet } from './policy.ts';
 import { Segment, Usage } from './segment.ts';
 
-/** An empty cluster is not free: test suites provoke OOM with `maxmemory 1`. */
-export const EMPTY_BYTES = 1_024;
-/** Above this part of the limit, writers wait for the evictor. */
-const HARD_LIMIT = 1.1;
-/** After so long they evict for themselves: the evictor is cut off, or has minutes of work. */
-export const EVICTION_WAIT_MS_MAX = 2_000;
-/** Below this the evictor has caught up. Writers' own evictions end at the hard limit, and must not start another wait. */
-const CAUGHT_UP = 1.02;
 /** A segment below this part of an even share is not what fills the cluster, and may have no cold key. */
 const FAIR_SHARE_MIN = 0.25;
 /** Bounds the delay of one write. */
 const TRIES_MAX = 1_000;
+
+export interface MeterParts {
+  readonly settings: {
+    readonly eviction: EvictionPolicy;
+    readonly databaseEviction: readonly (EvictionPolicy | undefined)[];
+  };
+  readonly topology: Topology;
+  readonly prng: Prng;
+  readonly clock: Clock;
+  /** The number by which clients know a physical database. */
+  readonly numberOf: (physical: number) => number;
+  /** Is told the slot of each evicted key, which is seldom that of the command that evicts it. */
+  readonly evicted: (slot: number) => void;
+}
 
 export class MemoryMeter {
   readonly accesses: AccessTable;
   readonly #segments = new Map<number, Segment>();
   /** That the segments were made for. */
   #layout: Topology['layout'] | undefined;
-  readonly #total = new Usage();
+  /** Both by physical database. */
+  readonly #databases = Array.from({ length: DATABASE_COUNT }, () => new Usage());
+  #limits: readonly MemoryLimit[] = [];
+  /** `maxmemory`. */
+  readonly #shared: MemoryLimit;
   readonly #pools = new Map<Segment, CandidatePool>();
-  readonly #settings: { readonly eviction: EvictionPolicy };
+  readonly #settings: MeterParts['settings'];
+  readonly #numberOf: MeterParts['numberOf'];
   readonly #topology: Topology;
   readonly #prng: Prng;
   readonly #clock: Clock;
   readonly #evicted: (slot: number) => void;
-  /** Since when the cluster has been over the hard limit. */
-  #overSince_ms: number | undefined;
-  #hasWaitedInVain = false;
   /** The latest operation's segment, and its size before. */
   #current: Segment | undefined;
   readonly #before = new Usage();
   /** A command that reads a key and then writes it has used it once. */
   #touched: string | undefined;
 
-  /** `evicted` is told the slot of each evicted key, which is seldom that of the command that evicts it. */
-  constructor(
-    settings: { readonly eviction: EvictionPolicy },
-    topology: Topology,
-    prng: Prng,
-    clock: Clock,
-    evicted: (slot: number) => void = () => undefined,
-  ) {
+  constructor({ settings, topology, prng, clock, numberOf, evicted }: MeterParts) {
+    this.#numberOf = numberOf;
     this.#evicted = evicted;
     this.#clock = clock;
     this.#settings = settings;
     this.#topology = topology;
     this.#prng = prng;
     this.accesses = new AccessTable(settings, prng);
-  }
-
-  get policy(): EvictionPolicy {
-    return this.#settings.eviction;
+    this.#shared = new MemoryLimit(settings.eviction, clock);
+    this.policyChanged();
   }
 
   /** By first slot. */
@@ -92,46 +93,42 @@ export class MemoryMeter {
     }
   }
 
+  /** Also after a swap of databases: a limit belongs to the number that clients select, not to the keys. */
   policyChanged(): void {
+    const { eviction, databaseEviction } = this.#settings;
     this.#pools.clear();
+    this.#shared.policy = eviction;
+    this.#limits = this.#databases.map((usage, physical) => {
+      const policy = databaseEviction[this.#numberOf(physical)];
+      const before = this.#limits[physical] ?? this.#shared;
+      let limit = this.#shared;
+      if (policy !== undefined) limit = before === this.#shared ? new MemoryLimit(policy, this.#clock) : before;
+      limit.policy = policy ?? eviction;
+      usage.countIn(limit.usage);
+      return limit;
+    });
   }
 
-  get usedBytes(): number {
-    return EMPTY_BYTES + Math.max(0, this.#total.bytes);
+  /** Those that some database is under. */
+  get limits(): MemoryLimit[] {
+    return [...new Set(this.#limits)];
   }
 
-  get excessBytes(): number {
-    return this.policy.bytes_max === 0 ? 0 : this.usedBytes - this.policy.bytes_max;
+  limitOf(slot: number): MemoryLimit {
+    return this.limitOfDatabase(databaseOf(slot));
   }
 
-  /** Over the limit by more than eviction can free. */
-  get isExhausted(): boolean {
-    return this.excessBytes > this.evictableBytes();
+  limitOfDatabase(physical: number): MemoryLimit {
+    return this.#limits[physical] as MemoryLimit;
   }
 
-  /** What writers do about the hard limit. Reading it starts and ends the time for which they wait. */
-  pressure(): 'none' | 'wait' | 'evict' {
-    const { bytes_max } = this.policy;
-    if (bytes_max === 0 || this.usedBytes <= bytes_max * HARD_LIMIT) {
-      this.#overSince_ms = undefined;
-      if (bytes_max === 0 || this.usedBytes <= bytes_max * CAUGHT_UP) this.#hasWaitedInVain = false;
-      return 'none';
-    }
-    const now_ms = this.#clock.monotonic_ms();
-    this.#overSince_ms ??= now_ms;
-    this.#hasWaitedInVain ||= now_ms - this.#overSince_ms >= EVICTION_WAIT_MS_MAX;
-    return this.#hasWaitedInVain ? 'evict' : 'wait';
+  bytesOfDatabase(physical: number): number {
+    return Math.max(0, (this.#databases[physical] as Usage).bytes);
   }
 
-  /** Whether commands that add data have to wait for the evictor, which alone knows where the coldest keys are. */
-  holdsBackWriters(): boolean {
-    return this.pressure() === 'wait' && !this.isExhausted;
-  }
-
-  evictableBytes(usage = this.#total): number {
-    const { scope } = this.policy;
-    if (scope === 'noeviction') return 0;
-    return Math.max(0, scope === 'allkeys' ? usage.bytes : usage.volatileBytes);
+  /** The keys of a database without limit and policy would only push others out of the table of accesses. */
+  tracksUse(slot: number): boolean {
+    return isSet(this.limitOf(slot).policy);
   }
 
   segmentOf(slot: number): Segment {
@@ -139,10 +136,14 @@ export class MemoryMeter {
     const first = tablet?.slotFirst ?? slot;
     let segment = this.segments.get(first);
     if (segment === undefined) {
-      segment = new Segment({ first, last: tablet?.slotLast ?? slot }, this.#total);
+      segment = new Segment({ first, last: tablet?.slotLast ?? slot }, this.#databases[databaseOf(slot)] as Usage);
       this.segments.set(first, segment);
     }
     return segment;
+  }
+
+  segmentsUnder(limit: MemoryLimit): Segment[] {
+    return [...this.segments.values()].filter(({ first }) => this.limitOf(first) === limit);
   }
 
   /** A row of `@USAGE`. It may be about a tablet from before or after a split or merge. */
@@ -157,8 +158,9 @@ export class MemoryMeter {
   }
 
   poolOf(segment: Segment): CandidatePool {
+    const { policy } = this.limitOf(segment.first);
     const pool =
-      this.#pools.get(segment) ?? new CandidatePool(segment, this.policy, this.accesses, this.#prng, this.#evicted);
+      this.#pools.get(segment) ?? new CandidatePool(segment, policy, this.accesses, this.#prng, this.#evicted);
     this.#pools.set(segment, pool);
     return pool;
   }
@@ -184,7 +186,7 @@ export class MemoryMeter {
   }
 
   touch(slot: number, key: string, now_ms: number): void {
-    if (key !== this.#touched) this.accesses.touch(slot, key, now_ms);
+    if (key !== this.#touched && this.tracksUse(slot)) this.accesses.touch(slot, key, now_ms);
     this.#touched = key;
   }
 
@@ -204,16 +206,16 @@ export class MemoryMeter {
   /** Before a write: when waiting has not helped, the segment gives back what it has grown by. Counts the keys. */
   makeRoom(slot: number, keyspace: Keyspace): number {
     const segment = this.segmentOf(slot);
-    const { bytes_max } = this.policy;
-    if (this.pressure() !== 'evict') {
+    const limit = this.limitOf(slot);
+    if (limit.pressure() !== 'evict') {
       segment.bytes_max = 0;
       return 0;
     }
-    const floor = (bytes_max / this.segments.size) * FAIR_SHARE_MIN;
+    const floor = (limit.policy.bytes_max / this.segmentsUnder(limit).length) * FAIR_SHARE_MIN;
     segment.bytes_max = Math.min(segment.bytes_max || segment.bytes, segment.bytes);
     let evicted = 0;
     for (let tried = 0; tried < TRIES_MAX; tried += 1) {
-      if (segment.bytes <= segment.bytes_max || this.evictableBytes(segment) <= floor) break;
+      if (segment.bytes <= segment.bytes_max || limit.evictableBytes(segment) <= floor) break;
       // A suspension would lose the candidate that has been taken from the pool.
       keyspace.transaction.disk?.blocks();
       if (this.poolOf(segment).evictSampling(keyspace)) evicted += 1;

@@ -1,13 +1,15 @@
 /** The settings of eviction, and what a key counts against `maxmemory`. */
 import { entriesOf } from '../collections/large-value.ts';
 import { readLargeHead } from '../collections/payload.ts';
+import { DATABASE_COUNT } from '../keys/databases.ts';
 import { ELEMENT_PREFIX_BYTES } from '../keys/key-layout.ts';
 import { hasFlag, typeOf, ValueFlag, ValueType } from '../keys/value.ts';
 
 export interface EvictionPolicy {
   /** 0: no limit. */
   readonly bytes_max: number;
-  /** The two halves of `maxmemory-policy`. */
+  /** `maxmemory-policy`, and its two halves. */
+  readonly name: string;
   readonly scope: 'noeviction' | 'allkeys' | 'volatile';
   readonly order: 'lru' | 'lfu' | 'random' | 'ttl' | undefined;
   /** Keys looked at for each that is evicted. */
@@ -17,16 +19,34 @@ export interface EvictionPolicy {
   readonly decay_ms: number;
 }
 
-export function readPolicy(setting: (name: string) => string): EvictionPolicy {
-  const [scope, order] = setting('maxmemory-policy').split('-') as [EvictionPolicy['scope'], EvictionPolicy['order']];
+type Settings = (name: string) => string;
+
+/** `prefix`: of the two settings that a database has of its own. */
+export function readPolicy(setting: Settings, prefix = ''): EvictionPolicy {
+  const name = setting(`${prefix}maxmemory-policy`) || 'noeviction';
+  const [scope, order] = name.split('-') as [EvictionPolicy['scope'], EvictionPolicy['order']];
   return {
-    bytes_max: Number(setting('maxmemory')),
+    bytes_max: Number(setting(`${prefix}maxmemory`)),
+    name,
     scope,
     order,
     samples: Number(setting('maxmemory-samples')),
     logFactor: Number(setting('lfu-log-factor')),
     decay_ms: Number(setting('lfu-decay-time')) * 60_000 || Number.POSITIVE_INFINITY,
   };
+}
+
+/** By database; undefined for one that has neither a limit nor a policy of its own. */
+export function readDatabasePolicies(setting: Settings): (EvictionPolicy | undefined)[] {
+  return Array.from({ length: DATABASE_COUNT }, (_, database) => {
+    const policy = readPolicy(setting, `db${database}-`);
+    return policy.bytes_max > 0 || setting(`db${database}-maxmemory-policy`) !== '' ? policy : undefined;
+  });
+}
+
+/** False for the defaults, under which the use of keys is not tracked. */
+export function isSet({ bytes_max, scope }: EvictionPolicy): boolean {
+  return bytes_max > 0 || scope !== 'noeviction';
 }
 
 /** What an entry takes in the overlay or the store beside its key and value, roughly. */

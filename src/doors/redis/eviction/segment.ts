@@ -24,10 +24,19 @@ export class Usage {
   bytes = 0;
   /** The part that keys with a time to live have in `bytes`. */
   volatileBytes = 0;
+  /** The sum that this is a part of. */
+  #total: Usage | undefined;
 
   add(bytes: number, volatileBytes: number): void {
     this.bytes += bytes;
     this.volatileBytes += volatileBytes;
+    this.#total?.add(bytes, volatileBytes);
+  }
+
+  countIn(total: Usage): void {
+    this.#total?.add(-this.bytes, -this.volatileBytes);
+    this.#total = total;
+    total.add(this.bytes, this.volatileBytes);
   }
 
   /** Counts a change of a key's metadata value. */
@@ -50,9 +59,8 @@ export class Segment extends Usage implements SlotRange {
   readonly last: number;
   /** Since when this node has seen all uses of its keys. */
   ledSince_ms = 0;
-  /** The size that it may not outgrow while the cluster is far over its limit; 0 at other times. */
+  /** The size that it may not outgrow while the keys are far over their limit; 0 at other times. */
   bytes_max = 0;
-  readonly #total: Usage;
   #term = 0;
   #needsRecount = true;
   #recountAt_ms = 0;
@@ -63,12 +71,7 @@ export class Segment extends Usage implements SlotRange {
     super();
     this.first = first;
     this.last = last;
-    this.#total = total;
-  }
-
-  override add(bytes: number, volatileBytes: number): void {
-    super.add(bytes, volatileBytes);
-    this.#total.add(bytes, volatileBytes);
+    this.countIn(total);
   }
 
   /** Notices a new leadership. Reads on a replica have the term 0. */

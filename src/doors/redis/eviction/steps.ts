@@ -47,7 +47,7 @@ export const evictStep = {
   run(context): void {
     const { meter, slot, keyspace, effects } = context;
     context.reply.ok();
-    if (meter === undefined || meter.policy.bytes_max === 0) return;
+    if (meter === undefined || meter.limitOf(slot).policy.bytes_max === 0) return;
     const pool = meter.poolOf(meter.segmentOf(slot));
     const rank_max = context.number(2);
     let evicted = 0;

@@ -4,9 +4,19 @@ import { queuedRequests } from './named-keys.ts';
 
 /** The commands that a request runs. `@ASUSER` and `@EXEC` themselves count as writes, whatever they carry. */
 export function carriedCommands(table: CommandTable, request: Request): Command[] {
+  return carried(table, request).map(([command]) => command);
+}
+
+export function carriedKeys(table: CommandTable, request: Request): Buffer[] {
+  return carried(table, request).flatMap(
+    ([command, own]) => command.keyIndexes(own)?.map(({ index }) => own.bytes(index)) ?? [],
+  );
+}
+
+function carried(table: CommandTable, request: Request): [Command, Request][] {
   const command = table.resolve(request);
   if (command === undefined) return [];
-  if (command.fullName === '@asuser') return carriedCommands(table, request.tail(2));
-  if (command.fullName === '@exec') return queuedRequests(request).flatMap((queued) => carriedCommands(table, queued));
-  return [command];
+  if (command.fullName === '@asuser') return carried(table, request.tail(2));
+  if (command.fullName === '@exec') return queuedRequests(request).flatMap((queued) => carried(table, queued));
+  return [[command, request]];
 }

@@ -9,7 +9,9 @@ import { isStateFault } from '../../../storage/errors.ts';
 import { RefusedError, type Transaction } from '../../../tablet/operation.ts';
 import type { Blocking } from '../blocking/blocking.ts';
 import { MemoryMeter } from '../eviction/memory-meter.ts';
+import { isSet } from '../eviction/policy.ts';
 import { AbsentKeys } from '../keys/absent-keys.ts';
+import { databaseOf } from '../keys/databases.ts';
 import { Effects } from '../notifications/effects.ts';
 import { AbandonedError, ErrorText, ReplyError, ReplyTooLongError, replyError } from '../protocol/errors.ts';
 import type { ReplyOwner } from '../protocol/pending-reply.ts';
@@ -20,10 +22,12 @@ import type { Message } from '../pubsub/kinds.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { SearchIndexes } from '../search/cluster/search-indexes.ts';
 import type { Configuration } from '../server/configuration.ts';
+import type { KeyProfile } from '../stats/key-profile.ts';
 import { SlowLog } from '../stats/slow-log.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
 import { Histogram, Timings } from '../stats/timings.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
+import { carriedKeys } from './carried-commands.ts';
 import { CommandContext, type FoundKeys, type RunnableCommand, type ScriptRunner } from './context.ts';
 import type { DatabaseMap } from './database-map.ts';
 import { hasKeysIn } from './routing.ts';
@@ -85,13 +89,14 @@ export class Evaluator {
   readonly databases: DatabaseMap;
   readonly indexes: SearchIndexes;
   readonly timings: Timings;
-  /** Undefined while neither `maxmemory` nor a policy is set. */
+  /** Undefined while no limit and no policy is set. */
   meter: MemoryMeter | undefined;
   /** Of the command that was evaluated last. */
   took_ms = 0;
   #ended_ms = 0;
   readonly slowLog: SlowLog;
   readonly #logger: Logger;
+  readonly #table: CommandTable;
   readonly turn: TurnBudget;
   readonly #context: CommandContext;
 
@@ -101,6 +106,7 @@ export class Evaluator {
     this.topology = parts.topology;
     this.statistics = parts.statistics;
     this.#logger = parts.logger;
+    this.#table = parts.table;
     this.turn = parts.turn;
     this.scripts = parts.scripts;
     this.pubsub = parts.pubsub;
@@ -120,14 +126,24 @@ export class Evaluator {
   protected evicted(_slot: number): void {}
 
   settingsChanged(): void {
-    const { bytes_max, scope } = this.configuration.eviction;
+    const { configuration, topology, clock, databases } = this;
     const context = this.#context;
-    if (bytes_max === 0 && scope === 'noeviction') this.meter = undefined;
-    else
-      this.meter ??= new MemoryMeter(this.configuration, this.topology, context.prng, this.clock, (slot) =>
-        this.evicted(slot),
-      );
-    this.meter?.policyChanged();
+    const isMetered = isSet(configuration.eviction) || configuration.databaseEviction.some(Boolean);
+    if (!isMetered) this.meter = undefined;
+    else if (this.meter !== undefined) this.meter.policyChanged();
+    else {
+      this.meter = new MemoryMeter({
+        settings: configuration,
+        topology,
+        prng: context.prng,
+        clock,
+        numberOf: (physical) => databases.numberOf(physical),
+        evicted: (slot) => {
+          this.statistics.noteEviction(databases.numberOf(databaseOf(slot)));
+          this.evicted(slot);
+        },
+      });
+    }
     context.keyspace.reader = this.meter && context;
     context.isOutOfMemory = false;
   }
@@ -211,7 +227,7 @@ export class Evaluator {
       context.noTouch = owner.requester?.noTouch === true;
       // @ASUSER counts as a write, also when it carries EVAL_RO to a replica.
       if (command.isWrite && !staleRead) context.effects.keysEvicted(meter.makeRoom(keySlot, context.keyspace));
-      context.isOutOfMemory = meter.isExhausted;
+      context.isOutOfMemory = meter.limitOf(keySlot).isExhausted;
       if (command.needsMemory) context.requireMemory();
     }
     if (this.pubsub.isTracked) context.effects.author = owner.requester;
@@ -232,6 +248,12 @@ export class Evaluator {
     if (took_ms >= slowCommand_ms) this.slowLog.add(request, now_ms, took_ms, owner);
     if (hasSlotStatistics && (command.hasKeys || command.isWrite))
       this.timings.addToSlot(keySlot, took_ms, request.weight(), replyBytes);
+    if (this.timings.profile?.isActive === true) this.#profile(this.timings.profile, request, keySlot, replyBytes);
+  }
+
+  #profile(profile: KeyProfile, request: Request, keySlot: number, replyBytes: number): void {
+    const keysOf = (): Buffer[] => carriedKeys(this.#table, request);
+    profile.add(keySlot, this.took_ms * 1_000, request.weight() + replyBytes, keysOf);
   }
 
   /**

@@ -19,7 +19,7 @@ import {
   RETRY_DELAY_MS,
   tryAgain,
 } from '../../common/leader-operation.ts';
-import { EVICTION_WAIT_MS_MAX } from '../eviction/memory-meter.ts';
+import { EVICTION_WAIT_MS_MAX } from '../eviction/memory-limit.ts';
 import { homeSlot, isDatabaseSlot } from '../keys/databases.ts';
 import { keyPartOf } from '../order/claims.ts';
 import { HERE, type StepKeeper } from '../order/lane.ts';
@@ -269,7 +269,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   /** On the node of its client, and before it starts: a refusal by its leader could come behind a later command. */
   #waitsForEviction(): boolean {
     const { meter, table, clock } = this.#executor;
-    if (this.isForwarded || !this.command.isWrite || !meter?.holdsBackWriters()) return false;
+    if (this.isForwarded || !this.command.isWrite || !meter?.limitOf(this.keySlot).holdsBackWriters()) return false;
     const now_ms = clock.monotonic_ms();
     if (this.#evictionUntil_ms === 0 && carriedCommands(table, this.request).some(mayGrow))
       this.#evictionUntil_ms = now_ms + EVICTION_WAIT_MS_MAX;

@@ -19,7 +19,6 @@ export interface Audience {
   readonly blocking: Pick<Blocking, 'self' | 'queues'>;
   readonly configuration: { readonly eventClasses: string };
   readonly databases: { numberOf(physical: number): number };
-  readonly statistics: { evictedKeys: number };
   readonly meter: MemoryMeter | undefined;
   /** Where clients can watch keys. */
   readonly absentKeys?: AbsentKeys;
@@ -111,7 +110,6 @@ export class Effects implements KeyObserver {
   /** The changes since the last command were evictions. */
   keysEvicted(count: number): void {
     if (count === 0) return;
-    this.audience.statistics.evictedKeys += count;
     for (const { slot, key } of this.#changes ?? []) this.notify('e', 'evicted', slot, key);
     this.#changes = undefined;
   }

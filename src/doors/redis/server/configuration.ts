@@ -2,15 +2,16 @@
  * CONFIG GET and SET. Settings that mean something here take effect; those of Redis that are harmless (encoding limits,
  * hz, save ...) are remembered and given back, because tools set them and expect that. A restriction that would not hold is
  * refused, and unknown names are errors.
- * Settings belong to one node and last until it ends, except CLUSTER_SETTINGS (cluster-settings.ts).
+ * This is one node's copy of the values. Those that have an effect are stored for the cluster (cluster-settings.ts).
  */
 
-import { readPolicy } from '../eviction/policy.ts';
+import { readDatabasePolicies, readPolicy } from '../eviction/policy.ts';
 import type { CommandLimits } from '../execution/context.ts';
 import { expandClasses, normalizeClasses } from '../notifications/event-classes.ts';
 import { replyError } from '../protocol/errors.ts';
 import { parseMemory } from './memory-value.ts';
 import { DEFAULT_OUTPUT_LIMITS, outputLimitsText, parseOutputLimits } from './output-limits.ts';
+import { DATABASE_SETTINGS } from './setting-names.ts';
 
 type Kind = 'integer' | 'memory' | 'yesno' | 'text' | 'enum' | 'events' | 'output';
 
@@ -56,46 +57,16 @@ function only(setting: Setting, why: string): Setting {
   return { ...setting, unheld: (value) => (value === setting.initial ? undefined : why) };
 }
 
-export const CLUSTER_SETTINGS: readonly string[] = [
-  'notify-keyspace-events',
-  'keyspace-events-scope',
-  'maxmemory',
-  'maxmemory-policy',
-  'maxmemory-samples',
-  'lfu-log-factor',
-  'lfu-decay-time',
-  'pipeline-order',
-  'failover-errors',
+const POLICIES = [
+  'noeviction',
+  'allkeys-lru',
+  'allkeys-lfu',
+  'allkeys-random',
+  'volatile-lru',
+  'volatile-lfu',
+  'volatile-random',
+  'volatile-ttl',
 ];
-
-/** Settings of a node that have an effect. All but cluster-announce-replicas and those that begin with packed are Redis's own. */
-export const EFFECTIVE_SETTINGS = [
-  'proto-max-bulk-len',
-  'maxclients',
-  'timeout',
-  'client-query-buffer-limit',
-  'client-output-buffer-limit',
-  'active-expire-enabled',
-  'cluster-announce-replicas',
-  'hll-sparse-max-bytes',
-  'packed-max-entries',
-  'packed-max-bytes',
-  'hash-max-listpack-entries',
-  'hash-max-listpack-value',
-  'set-max-intset-entries',
-  'set-max-listpack-entries',
-  'set-max-listpack-value',
-  'zset-max-listpack-entries',
-  'zset-max-listpack-value',
-  'list-max-listpack-size',
-  'busy-reply-threshold',
-  'latency-monitor-threshold',
-  'cluster-slot-stats-enabled',
-  'acllog-max-len',
-  'slowlog-log-slower-than',
-  'slowlog-max-len',
-  'tracking-table-max-keys',
-] as const;
 
 const SETTINGS: Readonly<Record<string, Setting>> = {
   'proto-max-bulk-len': memory(512 * MEBIBYTE, MEBIBYTE),
@@ -140,16 +111,10 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   logfile: fixed(''),
   loglevel: choice('notice', 'debug', 'verbose', 'notice', 'warning', 'nothing'),
   maxmemory: memory(0),
-  'maxmemory-policy': choice(
-    'noeviction',
-    'noeviction',
-    'allkeys-lru',
-    'allkeys-lfu',
-    'allkeys-random',
-    'volatile-lru',
-    'volatile-lfu',
-    'volatile-random',
-    'volatile-ttl',
+  'maxmemory-policy': choice('noeviction', ...POLICIES),
+  // Without a limit and with an empty policy, a database is under `maxmemory`.
+  ...Object.fromEntries(
+    DATABASE_SETTINGS.map((name) => [name, name.endsWith('-policy') ? choice('', ...POLICIES, '') : memory(0)]),
   ),
   'maxmemory-samples': integer(5, 1, 64),
   'maxmemory-clients': only(text('0'), 'start the node with --max-client-buffer-bytes instead'),
@@ -270,6 +235,8 @@ export class Configuration implements CommandLimits {
   /** Subscribers on the cluster port also get the keyspace events of the tablets that other nodes lead. */
   hasClusterWideEvents = false;
   eviction = readPolicy((name) => this.value(name));
+  /** By the number that clients select; undefined for a database that is under `maxmemory`. */
+  databaseEviction = readDatabasePolicies((name) => this.value(name));
 
   constructor(overrides: Readonly<Record<string, string>> = {}) {
     for (const [name, setting] of Object.entries(SETTINGS)) this.#values.set(name, setting.initial);
@@ -296,7 +263,7 @@ export class Configuration implements CommandLimits {
     const accepted: [string, string][] = [];
     for (const [given, value] of pairs) {
       const name = given.toLowerCase();
-      const setting = SETTINGS[name];
+      const setting = Object.hasOwn(SETTINGS, name) ? SETTINGS[name] : undefined;
       if (setting === undefined) {
         throw replyError(`ERR Unknown option or number of arguments for CONFIG SET - '${given}'`);
       }
@@ -307,6 +274,8 @@ export class Configuration implements CommandLimits {
       if (!normal.ok) throw failed(name, normal.error);
       const unheld = setting.unheld?.(normal.value);
       if (unheld !== undefined) throw failed(name, unheld);
+      if (name === 'tcp-keepalive' && normal.value !== this.value(name))
+        throw failed(name, 'it is the same for all doors; start the nodes with --keepalive-ms instead');
       accepted.push([name, normal.value]);
     }
     return accepted;
@@ -359,6 +328,7 @@ export class Configuration implements CommandLimits {
     this.eventClasses = expandClasses(this.value('notify-keyspace-events'));
     this.hasClusterWideEvents = this.value('keyspace-events-scope') === 'cluster';
     this.eviction = readPolicy((name) => this.value(name));
+    this.databaseEviction = readDatabasePolicies((name) => this.value(name));
     this.listListpackSize = Number(this.value('list-max-listpack-size'));
     const { outputLimits } = this;
     this.outputLimits = parseOutputLimits(this.value('client-output-buffer-limit'), outputLimits) ?? outputLimits;
@@ -370,6 +340,11 @@ function aliasOf(name: string): string {
   if (name === 'lua-time-limit') return 'busy-reply-threshold';
   if (name === 'busy-reply-threshold') return 'lua-time-limit';
   return name.includes('listpack') ? name.replace('listpack', 'ziplist') : name.replace('ziplist', 'listpack');
+}
+
+/** The name under which a setting with two names is stored. */
+export function canonicalName(name: string): string {
+  return name === 'lua-time-limit' || name.includes('ziplist') ? aliasOf(name) : name;
 }
 
 export function failed(name: string, why: string): Error {
@@ -390,7 +365,7 @@ function normalize(setting: Setting, value: string): Normalized {
     const values = setting.values ?? [];
     return values.includes(lower)
       ? { ok: true, value: lower }
-      : { ok: false, error: `argument(s) must be one of the following: ${values.join(', ')}` };
+      : { ok: false, error: `argument(s) must be one of the following: ${values.filter(Boolean).join(', ')}` };
   }
   if (setting.kind === 'events') {
     const classes = normalizeClasses(value);

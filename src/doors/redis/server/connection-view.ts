@@ -5,6 +5,7 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { Lease } from '../../../cluster/catalog/catalog-lease.ts';
+import type { Rpc } from '../../../cluster/transport/rpc.ts';
 import type { Router } from '../../../cluster/view.ts';
 import type { PhaseWatch } from '../../common/phase-watch.ts';
 import type { Acl } from '../acl/acl.ts';
@@ -37,6 +38,7 @@ export interface DoorServices {
   readonly logger: Logger;
   readonly prng: Prng;
   readonly configuration: Configuration;
+  readonly rpc: Rpc;
   readonly clusterSettings: ClusterSettings;
   readonly clients: ClientRegistry<ClientConnection>;
   readonly siblings: SiblingClients;
@@ -97,6 +99,7 @@ export interface ClientConnection extends Requester {
   lastCommand: string;
   lastActive_ms: number;
   readonly commandCount: number;
+  readonly bytesIn: number;
   readonly bytesOut: number;
   /** Commands queued since MULTI; -1 outside of a transaction. */
   readonly queuedCount: number;

@@ -1,9 +1,12 @@
 /** INFO: the sections and fields that clients and tools read. */
 
 import { commandsByName } from '../acl/command-access.ts';
+import type { MemoryLimit } from '../eviction/memory-limit.ts';
+import { isSet } from '../eviction/policy.ts';
 import { MODULES, REDIS_VERSION } from '../protocol/version.ts';
 import { clusterNodes } from './cluster-replies.ts';
 import type { ClientConnection } from './connection-view.ts';
+import { databaseReports } from './database-reports.ts';
 
 /** By database, where they are known. */
 export type KeyCounts = readonly (readonly [keys: number, expiring: number])[];
@@ -24,7 +27,7 @@ function human(bytes: number): string {
   return `${(bytes / 1024 ** 3).toFixed(2)}G`;
 }
 
-type Asker = Pick<ClientConnection, 'door' | 'kind' | 'isLoading'>;
+type Asker = Pick<ClientConnection, 'door' | 'kind' | 'isLoading' | 'database'>;
 
 function server(connection: Asker): Fields {
   const { clock, startedWall_ms, topology } = connection.door;
@@ -78,16 +81,20 @@ function clients(connection: Asker): Fields {
   ];
 }
 
-/** Undefined while the keys are not counted: without `maxmemory` or a policy, and on a standby. */
-export function meteredBytes({ door }: Asker): number | undefined {
-  return door.phase.isReadOnly ? undefined : door.executor.meter?.usedBytes;
+/** That of the selected database. Undefined while it has neither a limit nor a policy, and on a standby, where keys are not counted. */
+export function limitOf({ door: { phase, executor, configuration }, database }: Asker): MemoryLimit | undefined {
+  const isLimited = configuration.databaseEviction[database] !== undefined || isSet(configuration.eviction);
+  if (phase.isReadOnly || !isLimited) return undefined;
+  return executor.meter?.limitOfDatabase(executor.databases.physicalOf(database));
 }
 
 function memory(connection: Asker): Fields {
   const now = memoryNow();
   // Tools compare it with `maxmemory`.
-  const used = meteredBytes(connection) ?? now.used;
-  const maxmemory = connection.door.configuration.value('maxmemory');
+  const used = limitOf(connection)?.usedBytes ?? now.used;
+  // Queue libraries read the policy here, and warn unless it is noeviction.
+  const { eviction, databaseEviction } = connection.door.configuration;
+  const policy = databaseEviction[connection.database] ?? eviction;
   return [
     ['used_memory', used],
     ['used_memory_human', human(used)],
@@ -104,9 +111,9 @@ function memory(connection: Asker): Fields {
     ['used_memory_lua_human', '0B'],
     ['used_memory_scripts', 0],
     ['number_of_cached_scripts', 0],
-    ['maxmemory', maxmemory],
-    ['maxmemory_human', human(Number(maxmemory))],
-    ['maxmemory_policy', connection.door.configuration.value('maxmemory-policy')],
+    ['maxmemory', policy.bytes_max],
+    ['maxmemory_human', human(policy.bytes_max)],
+    ['maxmemory_policy', policy.name],
     ['mem_fragmentation_ratio', (now.resident / now.used).toFixed(2)],
     ['mem_allocator', 'node'],
     ['active_defrag_running', 0],
@@ -223,6 +230,20 @@ function latencyStats({ door }: Asker): Fields {
   });
 }
 
+function databases({ door }: Asker): Fields {
+  return databaseReports(door).map(
+    ({ database, size_bytes, hasOwnLimit, limit_bytes, policy, commands, evictedKeys }) => [
+      `database${database}`,
+      [
+        ...(size_bytes === null ? [] : [`used_memory=${size_bytes}`]),
+        ...(hasOwnLimit ? [`maxmemory=${limit_bytes}`, `maxmemory_policy=${policy}`] : []),
+        `commands=${commands}`,
+        `evicted_keys=${evictedKeys}`,
+      ].join(),
+    ],
+  );
+}
+
 interface Section {
   readonly title: string;
   /** Shown without being asked for. */
@@ -256,6 +277,7 @@ const SECTIONS: readonly Section[] = [
     usual: true,
     fields: (connection) => [['cluster_enabled', connection.kind === 'cluster' ? 1 : 0]],
   },
+  { title: 'Databases', usual: true, fields: databases },
   {
     title: 'Keyspace',
     usual: true,

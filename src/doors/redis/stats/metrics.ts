@@ -1,10 +1,12 @@
 /** What `/metrics` says about this door. */
+import type { DatabaseReport } from '../../../base/database-report.ts';
 import type { Metrics } from '../../../base/metrics.ts';
 import type { DoorStatistics } from './statistics.ts';
 
 interface Measured {
   readonly statistics: DoorStatistics;
   readonly clients: { readonly size: number };
+  databases(): readonly DatabaseReport[];
 }
 
 export function registerRedisMetrics(metrics: Metrics, door: Measured): void {
@@ -39,4 +41,34 @@ export function registerRedisMetrics(metrics: Metrics, door: Measured): void {
     'Keys removed because their TTL has expired',
     () => of.expiredKeys,
   );
+  registerDatabaseMetrics(metrics, door);
+}
+
+function registerDatabaseMetrics(metrics: Metrics, door: Measured): void {
+  const add = (kind: 'gauges' | 'counters', name: string, help: string, read: (of: DatabaseReport) => number | null) =>
+    metrics[kind](`folkmoot_redis_database_${name}`, help, ['database'], () =>
+      door.databases().flatMap((report) => {
+        const value = read(report);
+        return value === null ? [] : { labels: { database: String(report.database) }, value };
+      }),
+    );
+  add(
+    'gauges',
+    'bytes',
+    'Size of the keys of a Redis database in the whole cluster, while any limit or policy is set',
+    (of) => of.size_bytes,
+  );
+  add(
+    'gauges',
+    'limit_bytes',
+    'The limit that a Redis database has of its own',
+    (of) => (of.hasOwnLimit && of.limit_bytes) || null,
+  );
+  add(
+    'counters',
+    'commands_total',
+    'Redis commands by the database that their client had selected',
+    (of) => of.commands,
+  );
+  add('counters', 'evicted_keys_total', 'Keys evicted from a Redis database', (of) => of.evictedKeys);
 }

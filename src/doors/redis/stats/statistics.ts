@@ -17,6 +17,9 @@ export class DoorStatistics {
   errorReplies = 0;
   expiredKeys = 0;
   evictedKeys = 0;
+  /** Both by the number that clients select. */
+  readonly commandsByDatabase: number[] = [];
+  readonly evictedByDatabase: number[] = [];
   expireCycle_ms = 0;
   keyspaceHits = 0;
   keyspaceMisses = 0;
@@ -29,6 +32,16 @@ export class DoorStatistics {
   recoveredReplies = 0;
   /** `errorReplies` by their first word. */
   readonly errors = new Map<string, number>();
+
+  noteCommands(database: number, count: number): void {
+    this.commandsProcessed += count;
+    this.commandsByDatabase[database] = (this.commandsByDatabase[database] ?? 0) + count;
+  }
+
+  noteEviction(database: number): void {
+    this.evictedKeys += 1;
+    this.evictedByDatabase[database] = (this.evictedByDatabase[database] ?? 0) + 1;
+  }
 
   noteError(reply: Buffer): void {
     this.errorReplies += 1;

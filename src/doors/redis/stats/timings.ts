@@ -1,4 +1,5 @@
-/** How long this node took to evaluate commands: for LATENCY, INFO and CLUSTER SLOT-STATS. */
+/** How long this node took to evaluate commands: for LATENCY, INFO, CLUSTER SLOT-STATS and HOTKEYS. */
+import type { KeyProfile } from './key-profile.ts';
 
 /** Bucket n counts the times of up to 2^n microseconds. */
 export class Histogram {
@@ -46,6 +47,8 @@ export class Timings {
   readonly spikes = new Map<string, Spikes>();
   readonly slots = new Map<number, typeof IDLE_SLOT>();
   readonly settings: TimingSettings;
+  /** From HOTKEYS START until HOTKEYS RESET. */
+  profile: KeyProfile | undefined;
 
   constructor(settings: TimingSettings) {
     this.settings = settings;

@@ -1,7 +1,7 @@
 /** Consumer groups are part of a key's size, and no part of its value. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { EMPTY_BYTES } from '../eviction/memory-meter.ts';
+import { EMPTY_BYTES } from '../eviction/memory-limit.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
 
 let doors: TestDoors;

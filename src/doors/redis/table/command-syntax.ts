@@ -218,6 +218,7 @@ command|list: [FILTERBY (MODULE name|ACLCAT category|PATTERN pattern)]
 commandlog|get: count type
 commandlog|len commandlog|reset: type
 slowlog|get: [count]
+hotkeys|start: METRICS count (CPU|NET) [CPU|NET] [COUNT count] [DURATION seconds] [SAMPLE count] [SLOTS count slot...]
 config|set: (setting value)...
 info: [section...]
 bgsave: [SCHEDULE]
