@@ -2,7 +2,13 @@
 import type { RouteAccess } from '../../src/admin/routes.ts';
 import { STATEMENT_ACCESS, type StatementAccess } from '../../src/doors/cql/planning/statement-access.ts';
 import { PACKET_ACCESS, REFUSALS, type RequestAccess } from '../../src/doors/postgres/request-access.ts';
-import { accessOf, type CommandAccess, commandsByName } from '../../src/doors/redis/acl/command-access.ts';
+import {
+  accessOf,
+  type CommandAccess,
+  commandsByName,
+  type DatabaseNeed,
+  databaseNeedOf,
+} from '../../src/doors/redis/acl/command-access.ts';
 import { commandSpecs } from '../../src/doors/redis/commands/all.ts';
 import { CommandTable } from '../../src/doors/redis/table/command-table.ts';
 
@@ -21,27 +27,59 @@ const REDIS: readonly (readonly [CommandAccess, string, string])[] = [
   ['reads keys', 'reads keys', '`~pattern` or `%R~pattern`'],
   ['writes keys', 'writes keys', '`~pattern` or `%W~pattern`'],
   ['reads and writes keys', 'reads and writes keys', '`~pattern`, or `%R~` and `%W~` for what is read and written'],
-  ['all keys', 'about all keys, **whatever the patterns of the user**', ''],
-  ['indexes', 'about search indexes', 'all keys with the prefixes of the index, except for `ft._list`'],
+  [
+    'all keys',
+    'about all keys, **whatever the patterns of the user**',
+    'none, but only the keys that the user may read are named',
+  ],
+  ['logged keys', 'tells the keys of other clients', '`~*` or `%R~*`'],
+  [
+    'indexes',
+    'about search indexes',
+    'all keys with the prefixes of the index; `ft._list` leaves out the other indexes',
+  ],
   ['channels', 'about channels', 'channels: `&pattern`'],
   ['other connections', 'about other connections', ''],
   ['the node', 'about the node and the cluster', ''],
   ['users', 'about users; only superusers change superusers', ''],
 ];
 
+const DATABASES: readonly (readonly [DatabaseNeed, string])[] = [
+  ['the named', 'those that its arguments name; for PUBLISH, that of a keyspace event'],
+  ['the selected and the named', 'the selected one, and the target'],
+  ['the spread', 'the one that is spread over the slots'],
+  ['all', 'all'],
+  ['all, or its own rule', 'all, unless a rule names the command, as `+config|set` does'],
+];
+
+const shownName = ({ fullName }: { fullName: string }): string => fullName.toUpperCase().replace('|', ' ');
+
 function redisSection(): string {
   const names = new Map<CommandAccess, string[]>();
-  for (const command of commandsByName(new CommandTable(commandSpecs).all()).values()) {
+  const commands = [...commandsByName(new CommandTable(commandSpecs).all()).values()];
+  for (const command of commands) {
     const access = accessOf(command) ?? 'refused';
-    names.set(access, [...(names.get(access) ?? []), command.fullName.toUpperCase().replace('|', ' ')]);
+    names.set(access, [...(names.get(access) ?? []), shownName(command)]);
   }
   const rows = REDIS.map(([access, what, keys]) => [what, keys, (names.get(access) ?? []).sort().join(', ')]);
+  const databaseRows = DATABASES.map(([need, what]) => [
+    what,
+    commands
+      .filter((command) => databaseNeedOf(command) === need)
+      .map(shownName)
+      .sort()
+      .join(', '),
+  ]);
   return `## Redis ports
 
 As in Redis, a user needs the command (\`+get\`) or its category (\`+@read\`; see \`ACL CAT\`), and a pattern that matches its keys.
 SORT, GEORADIUS and GEORADIUSBYMEMBER write their STORE key. HELP needs the right to its command.
 
-${table(['command', 'keys', 'names'], rows)}`;
+${table(['command', 'keys', 'names'], rows)}
+A user that is [held to databases](../operations/security.md#redis-databases) needs the selected database for every command on keys or
+search indexes. These commands need other databases, and the rest need none:
+
+${table(['databases', 'names'], databaseRows)}`;
 }
 
 function cqlSection(): string {

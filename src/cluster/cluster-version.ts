@@ -32,6 +32,8 @@ import type { ClusterView } from './view.ts';
  *  - Renewals of a backup's claim under new names (backup/repository/writer-lease.ts), whose end a backup of 0.6 would never see.
  *  - The order to a leader to begin the GROUPBY of an aggregation (doors/redis/search/aggregate/reduction.ts).
  *  - Word to a leader that the client of forwarded reads has gone (`RunAsk.gone` and `left`, doors/cql/routing/abandoned-reads.ts).
+ *  - The Redis rules `db=`, `resetdbs` and `+select|N`, which a node of 0.6 would skip, and the database in the reports of changed keys
+ *    (doors/redis/pubsub/kinds.ts), by which it would miss the reads of scripts.
  *  - Copysets (placement/copysets.ts), which a metadata leader of 0.6 would neither follow nor keep up to date.
  *  - `user doors` for one door, which a node of 0.6 would not enforce. ACL SETUSER stores `Role.door` also at version 6, since 0.6 keeps
  *    the field, and a user without it would keep all doors for good.

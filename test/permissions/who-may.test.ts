@@ -34,6 +34,7 @@ import { RawClient } from '../../src/doors/redis/raw-client.test-support.ts';
 import { CommandTable } from '../../src/doors/redis/table/command-table.ts';
 import { openAdmin, openCql, openRedis } from '../pre-auth/doors.test-support.ts';
 import { type TestUsers, withUsers } from '../pre-auth/users.test-support.ts';
+import { NEVER_WHEN_HELD, WITHOUT_DATABASE } from './databases.test-support.ts';
 import { EXAMPLES, type StatementKind } from './statements.test-support.ts';
 
 const PASSWORD = 'right';
@@ -48,6 +49,8 @@ beforeAll(async () => {
   users = await withUsers(PASSWORD, [
     user('weak', '-@all'),
     user('some', '~app:*', '+@all'),
+    user('held', '~*', '&*', 'db=1,2', '+@all'),
+    user('selecting', '~*', '&*', '+@all', '-select', '+select|1', '+select|2'),
     newRole('other', { door: 'redis' }),
   ]);
 });
@@ -56,6 +59,8 @@ function refusalIn(reply: string): string {
   if (reply.startsWith('-LOADING ')) return 'LOADING';
   if (reply.startsWith('-NOAUTH Authentication required')) return 'NOAUTH';
   if (!reply.startsWith('-NOPERM ')) return '';
+  if (reply.includes('to access database')) return 'NOPERM database';
+  if (reply.includes('to access all keys')) return 'NOPERM all keys';
   if (reply.includes('channels used as arguments')) return 'NOPERM channels';
   return reply.includes('keys used as arguments') ? 'NOPERM keys' : 'NOPERM command';
 }
@@ -70,13 +75,14 @@ describe('commands of Redis', { timeout: TIME_MS }, () => {
   afterAll(() => door.stop());
 
   /** What is answered instead of the command, in a word; '' when it was looked at. */
-  async function refusals(user: string | null, key: string): Promise<Map<string, string>> {
+  async function refusals(user: string | null, key: string, database = 0): Promise<Map<string, string>> {
     const found = new Map<string, string>();
     let client: RawClient | undefined;
     for (const command of commands) {
       if (client === undefined || client.socket.destroyed) {
         client = await RawClient.connect(door.singlePort);
         if (user !== null) expect(await client.call('AUTH', user, PASSWORD)).toBe('OK');
+        if (database !== 0) expect(await client.call('SELECT', database)).toBe('OK');
       }
       // A command may have no reply.
       client.write(`${sampleOf(command, key).join(' ')}\r\nAUTH\r\n`);
@@ -119,8 +125,21 @@ describe('commands of Redis', { timeout: TIME_MS }, () => {
     for (const { fullName, spec } of commands) {
       if (spec.channels !== undefined) for (const each of [wanted, own]) each.set(fullName, 'NOPERM channels');
     }
+    for (const name of ['acl|log', 'commandlog|get', 'hotkeys|get', 'slowlog|get'])
+      for (const each of [wanted, own]) each.set(name, 'NOPERM all keys');
     expect(await refusals('some', 'other')).toEqual(wanted);
     expect(await refusals('some', 'app:1')).toEqual(own);
+  });
+
+  test.each(['held', 'selecting'])('by the user %s, who has the databases 1 and 2', async (user) => {
+    const refusing = (isRefused: (name: string) => boolean): Map<string, string> =>
+      new Map(commands.map(({ fullName }) => [fullName, isRefused(fullName) ? 'NOPERM database' : '']));
+    const idle = commands.filter((each) => ['help', 'refused'].includes(accessOf(each) ?? ''));
+    const free = new Set([...WITHOUT_DATABASE, ...idle.map(({ fullName }) => fullName)]);
+    // All arguments are the number of a database: of its own, and then of another.
+    expect(await refusals(user, '2')).toEqual(refusing((name) => !free.has(name)));
+    const across = [...NEVER_WHEN_HELD, 'move', 'select', 'swapdb'];
+    expect(await refusals(user, '3', 1)).toEqual(refusing((name) => across.includes(name)));
   });
 
   test('by a superuser', async () => {

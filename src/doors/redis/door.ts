@@ -133,7 +133,7 @@ export class RedisDoor implements Door {
     const { statistics } = this;
     const prng = new Prng(options.seed ?? Math.floor(clock.wall_ms()));
     const turn = new TurnBudget(clock);
-    const acl = new Acl<ClientConnection>(options.access, table, new AclLog(clock, configuration));
+    const acl = new Acl<ClientConnection>(options.access, table, new AclLog(clock, configuration), router);
     const scripts = new Scripts({
       catalog: options.catalog,
       table,
@@ -142,12 +142,13 @@ export class RedisDoor implements Door {
       door: () => this.#services,
       announceWork: () => router.announceWork?.(),
       runTime_ms: () => configuration.scriptTime_ms,
-      denied: (username, denial) => acl.log.add({ ...denial, context: 'lua', username, client: '' }),
+      denied: (username, { reason, object }) => acl.log.add({ reason, object, context: 'lua', username, client: '' }),
       permissionsOf: (user) => acl.permissionsOf(user),
     });
     const life = randomBytes(8).toString('hex');
     const pubsub = new PubSub(router, clock, life);
     const phase = new PhaseWatch(options.catalog);
+    const databases = new DatabaseMap(options.catalog);
     const executor = new Executor({
       phase,
       router,
@@ -163,8 +164,9 @@ export class RedisDoor implements Door {
       table,
       scripts,
       pubsub,
-      databases: new DatabaseMap(options.catalog),
-      indexes: new SearchIndexes(options.catalog, topology, (user) => acl.permissionsOf(user)),
+      databases,
+      sightOf: (user) => acl.sightOf(user),
+      indexes: new SearchIndexes(options.catalog, topology, databases, (user) => acl.permissionsOf(user)),
       blocking: new Blocking(router, topology, life),
     });
     new RunServer(executor, table).start();

@@ -67,6 +67,7 @@ describe('caches', () => {
     let told = 0;
     const reader: TrackedClient = {
       options: { mode: 'default', prefixes: [], prefixBytes: 0, redirect: 0, noLoop: false },
+      sight: null,
       isException: false,
       keys: new Set(),
       connection: { resp3: true, created_ms: 0, isListening: false, push: () => told++ },

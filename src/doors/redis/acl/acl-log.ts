@@ -5,7 +5,7 @@ import { keptText } from '../../../base/kept-text.ts';
 
 export interface AclLogEntry {
   count: number;
-  readonly reason: 'auth' | 'command' | 'key' | 'channel';
+  readonly reason: 'auth' | 'command' | 'key' | 'channel' | 'database';
   readonly context: 'toplevel' | 'multi' | 'lua';
   readonly object: string;
   readonly username: string;

@@ -10,13 +10,25 @@ import { hashesOf, hashOfPassword } from '../../../cluster/access/password-hashe
 import { newRole } from '../../../cluster/access/role.ts';
 import { isPasswordOf, makeVerifier } from '../../../cluster/access/scram.ts';
 import { isFirstDefaultUser, WELL_KNOWN_TEXT } from '../../../cluster/access/well-known-logins.ts';
+import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
+import type { Router } from '../../../cluster/view.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { ACL_CATEGORIES, aclCategories } from '../table/command-reply.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
 import type { AclLog } from './acl-log.ts';
 import { changePasswords, type GivenPassword, shownHash, userAfter } from './password-rules.ts';
 import { Permissions } from './permissions.ts';
-import { AclRuleError, type AclUser, FULL_USER, NEW_USER, parseRule, rulesOf, userOfRole } from './rules.ts';
+import {
+  AclRuleError,
+  type AclUser,
+  FULL_USER,
+  hasDatabaseRules,
+  NEW_USER,
+  parseRule,
+  rulesOf,
+  userOfRole,
+} from './rules.ts';
+import { Sight } from './sight.ts';
 
 export { DEFAULT_REDIS_USER } from '../../../cluster/access/first-users.ts';
 
@@ -27,13 +39,15 @@ export class Acl<Connection> {
   readonly access: AccessControl;
   readonly log: AclLog;
   readonly #table: CommandTable<Connection>;
+  readonly #router: Pick<Router, 'view'>;
   readonly #commands: Command<Connection>[] = [];
   /** By user, of the version of the roles that `#version` names. */
   readonly #permissions = new Map<string, Permissions | null>();
   #version = -1;
   #isOpen = false;
 
-  constructor(access: AccessControl, table: CommandTable<Connection>, log: AclLog) {
+  constructor(access: AccessControl, table: CommandTable<Connection>, log: AclLog, router: Pick<Router, 'view'>) {
+    this.#router = router;
     this.access = access;
     this.log = log;
     this.#table = table;
@@ -83,6 +97,12 @@ export class Acl<Connection> {
     const permissions = Permissions.of(user, this.#commands as Command[], categoriesOf);
     this.#permissions.set(name, permissions);
     return permissions;
+  }
+
+  /** Null: it may learn the name of every key. */
+  sightOf(name: string): Sight | null {
+    const permissions = this.permissionsOf(name);
+    return permissions === undefined ? Sight.BLIND : (permissions?.sight ?? null);
   }
 
   /** Resolves with the error for the client, or with null when the user may come in. */
@@ -175,6 +195,7 @@ export class Acl<Connection> {
           return [changePasswords(step, role, copyable, given), userAfter(step, user)];
         });
       }
+      this.#checkVersion(user);
       // What a superuser may do as such is not written down, or it would outlast being one.
       const isImplied = !user.noPassword && rulesOf(user).join(' ') === implied;
       const redis = isImplied ? null : { noPassword: user.noPassword, rules: rulesOf(user) };
@@ -193,6 +214,13 @@ export class Acl<Connection> {
       return found.map((role) => ({ name: role.name, before: role, after: null }));
     });
     return count;
+  }
+
+  /** A node of 0.6 skips the rules that it does not know, and would let the user into every database. */
+  #checkVersion(user: AclUser): void {
+    if (!hasDatabaseRules(user)) return;
+    const obstacle = versionObstacle(this.#router.view(), ClusterVersion.v0_7, 'rules for databases');
+    if (obstacle !== null) throw replyError(`ERR ${obstacle}`);
   }
 
   #checkMayChange(by: string, name: string): void {

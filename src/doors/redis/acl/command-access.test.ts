@@ -48,6 +48,8 @@ describe.skipIf(!hasRedis())('what users may run is what Redis lets them run (sk
     for (const command of commands.values()) {
       // To its rules DEBUG is one command, without keys.
       if (command.kind === CommandKind.refused || /^(function\|flush|debug)/.test(command.fullName)) continue;
+      // Redis lets every user with the command see the keys in its logs.
+      if (accessOf(command) === 'logged keys') continue;
       const words = sampleOf(command, 'app:1');
       const [here, there] = await Promise.all(
         [ours, redis.client].map((client) => client.call('ACL', 'DRYRUN', user, ...words)),

@@ -1,6 +1,6 @@
 /**
- * The rules of ACL SETUSER: what each does to a user, and a user told in rules. Redis's words and its texts of errors; without
- * selectors.
+ * The rules of ACL SETUSER: what each does to a user, and a user told in rules. Redis's words and its texts of errors, and
+ * Valkey's for databases; without selectors.
  */
 import type { Role } from '../../../cluster/access/role.ts';
 
@@ -18,6 +18,8 @@ export interface AclUser {
   readonly commands: readonly string[];
   readonly keys: readonly KeyPattern[];
   readonly channels: readonly string[];
+  /** Of `db=`, ascending. Null: all. `+select|N` is among the commands. */
+  readonly databases: readonly number[] | null;
 }
 
 /** What a rule asks for beyond the user's own state. */
@@ -32,13 +34,21 @@ export type AclStep =
 export type KnowsCommand = (name: string) => boolean;
 
 const ALL_KEYS: KeyPattern = { pattern: '*', read: true, write: true };
-export const NEW_USER: AclUser = { enabled: false, noPassword: false, commands: ['-@all'], keys: [], channels: [] };
+export const NEW_USER: AclUser = {
+  enabled: false,
+  noPassword: false,
+  commands: ['-@all'],
+  keys: [],
+  channels: [],
+  databases: null,
+};
 export const FULL_USER: AclUser = {
   enabled: true,
   noPassword: false,
   commands: ['+@all'],
   keys: [ALL_KEYS],
   channels: ['*'],
+  databases: null,
 };
 
 export class AclRuleError extends Error {
@@ -49,6 +59,7 @@ export class AclRuleError extends Error {
 export function parseRule(rule: string, knows: KnowsCommand): AclStep {
   const word = Object.hasOwn(WORDS, rule.toLowerCase()) ? WORDS[rule.toLowerCase()] : undefined;
   if (word !== undefined) return word;
+  if (/^db=/i.test(rule)) return edit({ databases: databasesIn(rule.slice('db='.length)) });
   const rest = rule.slice(1);
   switch (rule[0]) {
     case '>':
@@ -87,7 +98,23 @@ export function rulesOf(user: AclUser): string[] {
     return `%${read ? 'R' : 'W'}~${pattern}`;
   });
   const channels = user.channels.length === 0 ? ['resetchannels'] : user.channels.map((pattern) => `&${pattern}`);
-  return [...keys, ...channels, ...user.commands];
+  return [...keys, ...channels, ...databaseRulesOf(user), ...user.commands];
+}
+
+/** `alldbs` goes without saying, so that Redis and release 0.6 can read the rules of all other users. */
+export function databaseRulesOf({ databases }: AclUser): string[] {
+  if (databases === null) return [];
+  return [databases.length === 0 ? 'resetdbs' : `db=${databases.join(',')}`];
+}
+
+/** The database of a rule `+select|N`; undefined for other rules. */
+export function selectedBy(rule: string): number | undefined {
+  const digits = /^\+select\|(0|[1-9]\d{0,8})$/.exec(rule)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+export function hasDatabaseRules(user: AclUser): boolean {
+  return user.databases !== null || user.commands.some((rule) => selectedBy(rule) !== undefined);
 }
 
 /** `knows` as for `parseRule`: rules about commands that this version does not have are left out. */
@@ -120,6 +147,8 @@ const WORDS: Readonly<Record<string, AclStep>> = {
   resetkeys: edit({ keys: [] }),
   allchannels: edit({ channels: ['*'] }),
   resetchannels: edit({ channels: [] }),
+  alldbs: edit({ databases: null }),
+  resetdbs: edit({ databases: [] }),
   allcommands: edit({ commands: ['+@all'] }),
   '+@all': edit({ commands: ['+@all'] }),
   nocommands: edit({ commands: ['-@all'] }),
@@ -132,6 +161,17 @@ const WORDS: Readonly<Record<string, AclStep>> = {
   'skip-sanitize-payload': edit({}),
   reset: { type: 'reset' },
 };
+
+/** As Valkey does, it takes numbers that no database has. */
+function databasesIn(list: string): number[] {
+  const numbers = list.split(',').map((text) => {
+    if (!/^[+-]?\d+$/.test(text)) throw new AclRuleError('Syntax error');
+    const database = Number(text);
+    if (database < 0 || database >= 2 ** 31) throw new AclRuleError('The provided database ID is out of range');
+    return database;
+  });
+  return [...new Set(numbers)].sort((a, b) => a - b);
+}
 
 function addKeys(added: KeyPattern): AclStep {
   return {
@@ -151,7 +191,7 @@ function addKeys(added: KeyPattern): AclStep {
   };
 }
 
-function isAllKeys({ pattern, read, write }: KeyPattern): boolean {
+export function isAllKeys({ pattern, read, write }: KeyPattern): boolean {
   return pattern === '*' && read && write;
 }
 
@@ -180,7 +220,7 @@ function addChannel(pattern: string): AclStep {
 
 function commandRule(rule: string, knows: KnowsCommand): AclStep {
   const name = rule.slice(1);
-  if (!knows(name)) throw new AclRuleError('Unknown command or category name in ACL');
+  if (!knows(name) && selectedBy(rule) === undefined) throw new AclRuleError('Unknown command or category name in ACL');
   return {
     type: 'edit',
     // A rule that follows takes the place of the one about the same thing, and of those about parts of it.

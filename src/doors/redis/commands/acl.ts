@@ -4,7 +4,7 @@ import { CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
 import { READ_ONLY_TEXT } from '../../../cluster/catalog/standby-record.ts';
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
-import { asBytes, rulesOf } from '../acl/rules.ts';
+import { asBytes, databaseRulesOf, rulesOf } from '../acl/rules.ts';
 import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
@@ -103,7 +103,8 @@ const getUser: Answer = (connection, request, reply) => {
     return;
   }
   const flags = [user.enabled ? 'on' : 'off', ...(user.noPassword ? ['nopass'] : [])];
-  reply.map(6);
+  const isLimited = user.databases !== null;
+  reply.map(isLimited ? 7 : 6);
   reply.text('flags');
   reply.set(flags.length);
   for (const flag of flags) reply.text(flag);
@@ -123,6 +124,10 @@ const getUser: Answer = (connection, request, reply) => {
   }
   reply.text('selectors');
   reply.array(0);
+  // Valkey has it before the selectors, but some clients of Redis find those by their place.
+  if (!isLimited) return;
+  reply.text('databases');
+  reply.text(user.databases.length === 0 ? '' : databaseRulesOf(user).join());
 };
 
 const generatePassword: Answer = (connection, request, reply) => {
@@ -137,7 +142,7 @@ const generatePassword: Answer = (connection, request, reply) => {
 };
 
 const dryRun: Answer = (connection, request, reply) => {
-  const { acl, table } = connection.door;
+  const { acl, table, executor } = connection.door;
   const name = request.bytes(2).toString('utf8');
   if (acl.user(name) === undefined) throw replyError(`ERR User '${request.string(2)}' not found`);
   const asked = new Request(
@@ -148,8 +153,9 @@ const dryRun: Answer = (connection, request, reply) => {
   if (command === undefined) throw replyError(`ERR Command '${request.string(3)}' not found`);
   if (!command.arityFits(asked.count))
     throw replyError(`ERR wrong number of arguments for '${command.fullName}' command`);
-  const denial = acl.permissionsOf(name)?.check(command, asked);
+  const denial = acl.permissionsOf(name)?.checkIn(connection.database, executor.databases, command, asked);
   if (denial === undefined || denial === null) reply.ok();
+  else if ('text' in denial) reply.text(`This user has no permissions to access ${denial.text}`);
   else if (denial.reason === 'command')
     reply.text(`This user has no permissions to run the '${denial.object}' command`);
   else reply.text(`This user has no permissions to access the '${denial.object}' ${denial.reason}`);
@@ -207,7 +213,7 @@ export const acl = {
   since: '6.0.0',
   summary: 'Users of the cluster and what they may do.',
   complexity: 'Depends on subcommand.',
-  note: 'Users are roles of the whole cluster and all its doors. No selectors. A hash of a password (`#...`) lets a user in here and in CQL; PostgreSQL needs the password itself (`>...`). Superusers are changed by superusers only.',
+  note: 'Users are roles of the whole cluster and all its doors. No selectors. `db=` and `+select|N` hold a user to databases. A hash of a password (`#...`) lets a user in here and in CQL; PostgreSQL needs the password itself (`>...`). Superusers are changed by superusers only.',
   arity: -2,
   flags: [],
   subcommands: [

@@ -99,9 +99,10 @@ function switchOn(
   sibling: SiblingRedirect | undefined,
   pending: PendingReply,
 ): void {
-  const { router, tracking } = connection.door;
+  const { router, tracking, acl } = connection.door;
   const ownChanges = changedBy(router.view().self, connection.id);
-  connection.tracked ??= { options, isException: false, keys: new Set(), connection, ownChanges };
+  const sight = acl.sightOf(connection.user);
+  connection.tracked ??= { options, sight, isException: false, keys: new Set(), connection, ownChanges };
   connection.tracked.sibling?.close();
   Object.assign(connection.tracked, { options, sibling });
   tracking.add(connection.tracked, () => pending.finishWith(Constant.ok));

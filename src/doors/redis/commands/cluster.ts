@@ -1,8 +1,10 @@
 /** CLUSTER: what clients and tools read of the cluster. What changes it is not done through this port. */
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { runStep } from '../execution/fan-out.ts';
+import { keysOfSlot, narrowSightOf } from '../execution/key-search.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
+import { writeTree } from '../protocol/reply-tree.ts';
 import { ReplyForm, type ReplyHolder, ReplyWriter, replyBytes } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { slotOf } from '../protocol/slot.ts';
@@ -11,6 +13,7 @@ import type { ClientConnection } from '../server/connection-view.ts';
 import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
 import { helpCommand } from '../table/help.ts';
 import { slotStats } from './cluster-slot-stats.ts';
+import { changeErrorText } from './scripting.ts';
 
 type Answer = (connection: ClientConnection, request: Request, reply: ReplyWriter) => void;
 type Start = (connection: ClientConnection, request: Request, pending: PendingReply) => void;
@@ -116,7 +119,17 @@ const getKeysInSlot: Start = (connection, request, pending) => {
   if (count === undefined) throw replyError(ErrorText.notInteger);
   if (count < 0n) throw replyError('ERR Invalid slot or number of keys');
   const limit = String(count > 1_000_000n ? 1_000_000n : count);
-  runStep(connection.door, slot, (reply) => pending.finishWith(reply), '@SLOTKEYS', String(slot), String(slot), limit);
+  const { door, resp3 } = connection;
+  const sight = narrowSightOf(connection);
+  if (sight === null) {
+    runStep(door, slot, (reply) => pending.finishWith(reply), '@SLOTKEYS', String(slot), String(slot), limit);
+    return;
+  }
+  const reply = new ReplyWriter();
+  keysOfSlot(connection, slot, Number(limit), sight).then(
+    (keys) => pending.finishMerged(reply, resp3, () => writeTree(reply, keys)),
+    (failure: unknown) => pending.finishError(changeErrorText(failure)),
+  );
 };
 
 const links: Answer = (connection, _request, reply) => {

@@ -2,10 +2,11 @@
 
 import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
+import { keysInSight, type Sight } from '../acl/sight.ts';
 import { ReplyGathering, TEXT_BYTES } from '../collections/gathering.ts';
 import type { CommandContext } from '../execution/context.ts';
-import { rangesInScope, runOnRanges, runOnSlot, runStep } from '../execution/fan-out.ts';
-import { firstKey } from '../execution/first-key.ts';
+import { rangesInScope, resultOfStep, runOnRanges, runOnSlot, runStep } from '../execution/fan-out.ts';
+import { narrowSightOf, someKey } from '../execution/key-search.ts';
 import { formatCursor, parseCursor, type ScanPlace, STEP_BYTES_MAX } from '../execution/scan.ts';
 import {
   COUNT,
@@ -14,11 +15,12 @@ import {
   type DrawnKey,
   INTEGER_ROWS,
   KEY_LIST,
+  SCANNED_DATABASE,
   SCANNED_SLOTS,
   type Scanned,
 } from '../execution/step-forms.ts';
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
-import { literalOf } from '../keys/glob.ts';
+import { globMatches, literalOf } from '../keys/glob.ts';
 import { TYPE_NAMES } from '../keys/value.ts';
 import { afterEffect, ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
@@ -64,12 +66,45 @@ function parseScanOptions(request: Request): ScanOptions {
   return options;
 }
 
+/**
+ * MATCH for a user with a narrow sight. Leaders do not get its pattern: their cursors depend on whether a key has matched, and would spell
+ * out a hidden name letter by letter.
+ */
+function sifted(keys: string[], sight: Sight, pattern: string): string[] {
+  return keysInSight(sight, keys).filter((key) => pattern === '' || globMatches(pattern, key));
+}
+
+/** SCAN in a database above 0. */
+function scanOnOneTablet(
+  connection: ClientConnection,
+  cursor: string,
+  options: ScanOptions,
+  reply: PendingReply,
+): void {
+  const { door, physicalDatabase, resp3 } = connection;
+  const slot = slotOfDatabase(physicalDatabase);
+  const sight = narrowSightOf(connection);
+  const args = [cursor, String(options.count), sight === null ? options.pattern : '', options.type];
+  if (sight === null) {
+    runStep(door, slot, (bytes) => reply.finishWith(bytes), '@SCANDB', ...args);
+    return;
+  }
+  resultOfStep(door, slot, { name: '@SCANDB', form: SCANNED_DATABASE, args }).then(
+    ({ keys, next }) =>
+      reply.finishMerged(merging, resp3, () =>
+        SCANNED_DATABASE.write(merging, { keys: sifted(keys, sight, options.pattern), next }),
+      ),
+    (failure: unknown) => reply.finishError(changeErrorText(failure)),
+  );
+}
+
 /** One SCAN under way: tablet after tablet until there are enough keys. */
 class Scan {
   readonly #connection: ClientConnection;
   readonly #ranges: readonly SlotRange[];
   readonly #options: ScanOptions;
   readonly #reply: PendingReply;
+  readonly #sight: Sight | null;
   readonly #keys: string[] = [];
   #place: ScanPlace;
   #tablets = 0;
@@ -82,6 +117,7 @@ class Scan {
     this.#place = place;
     this.#options = options;
     this.#reply = reply;
+    this.#sight = narrowSightOf(connection);
   }
 
   step(): void {
@@ -101,7 +137,8 @@ class Scan {
     const { door } = this.#connection;
     // Its tablet may have been split since the scan began.
     const last = Math.min(range.last, door.topology.tabletOf(place.slot)?.slotLast ?? range.last);
-    const args = [String(last), formatCursor(place), String(count - this.#keys.length), pattern, type];
+    const sentPattern = this.#sight === null ? pattern : '';
+    const args = [String(last), formatCursor(place), String(count - this.#keys.length), sentPattern, type];
     runOnSlot(door, place.slot, { name: '@SCAN', form: SCANNED_SLOTS, args }, ([scanned], error) => {
       if (error === ErrorText.regroup) this.step();
       else if (error !== undefined) this.#reply.finishError(error);
@@ -110,7 +147,7 @@ class Scan {
   }
 
   #take({ keys, next }: Scanned<ScanPlace>, last: number): void {
-    for (const key of keys) {
+    for (const key of this.#sight === null ? keys : sifted(keys, this.#sight, this.#options.pattern)) {
       this.#keys.push(key);
       this.#bytes += TEXT_BYTES + key.length;
     }
@@ -139,7 +176,8 @@ export const scan = {
   flags: ['readonly'],
   categories: ['keyspace'],
   tips: ['nondeterministic_output', 'request_policy:special'],
-  note: 'Returns whole slots, so a call may return more keys than COUNT says.',
+  note: 'Returns whole slots, so a call may return more keys than COUNT says. It names only keys that the user may read.',
+  checksRights: true,
   runInDatabase(context: CommandContext): void {
     const cursor = context.request.string(1);
     if (parseCursor(cursor) === undefined) throw replyError(ErrorText.invalidCursor);
@@ -150,14 +188,7 @@ export const scan = {
     if (place === undefined) throw replyError(ErrorText.invalidCursor);
     const options = parseScanOptions(request);
     if (connection.physicalDatabase !== 0 && rangesInScope(connection).length > 0) {
-      const args = [request.string(1), String(options.count), options.pattern, options.type];
-      runStep(
-        connection.door,
-        slotOfDatabase(connection.physicalDatabase),
-        (bytes) => reply.finishWith(bytes),
-        '@SCANDB',
-        ...args,
-      );
+      scanOnOneTablet(connection, request.string(1), options, reply);
       return;
     }
     const known = options.type === '' || (TYPE_NAMES as readonly string[]).includes(options.type);
@@ -181,6 +212,8 @@ export const keys = {
   flags: ['readonly'],
   categories: ['keyspace', 'dangerous'],
   tips: ['request_policy:all_shards', 'nondeterministic_output_order'],
+  note: 'It names only keys that the user may read.',
+  checksRights: true,
   runInDatabase: (context: CommandContext): void =>
     listKeys(context, [context.slot], context.request.string(1), KEYS_MAX),
   start(connection: ClientConnection, request: Request, reply: PendingReply): void {
@@ -211,7 +244,7 @@ async function keysIn(client: ClientConnection, ranges: readonly SlotRange[], pa
           error === undefined ? resolve(all) : reject(replyError(error)),
         ),
       );
-      for (const key of lists.flat()) {
+      for (const key of keysInSight(narrowSightOf(client), lists.flat())) {
         gathering.add(TEXT_BYTES + key.length);
         found.push(key);
       }
@@ -283,6 +316,8 @@ export const randomkey = {
   flags: ['readonly'],
   categories: ['keyspace'],
   tips: ['request_policy:all_shards', 'nondeterministic_output'],
+  note: 'It names only a key that the user may read. To find one, it may have to pass over all others.',
+  checksRights: true,
   runInDatabase(context: CommandContext): void {
     const key = keyNear(context, context.prng.uint32());
     if (key === undefined) context.reply.null();
@@ -292,6 +327,11 @@ export const randomkey = {
     const { door, resp3 } = connection;
     const ranges = rangesInScope(connection);
     const finish = (key: string | undefined): void => reply.finishMerged(merging, resp3, () => writeTree(merging, key));
+    const sight = narrowSightOf(connection);
+    const search = (): void =>
+      void someKey(connection, ranges, sight).then(finish, (failure: unknown) =>
+        reply.finishError(changeErrorText(failure)),
+      );
     runOnRanges(
       door,
       ranges,
@@ -299,9 +339,8 @@ export const randomkey = {
       (all, error) => {
         const drawn = drawKey(all, (total) => door.prng.below(total));
         if (error !== undefined) reply.finishError(error);
-        else if (drawn !== undefined || all.every(({ count }) => count === 0)) finish(drawn);
-        else
-          firstKey(connection, ranges).then(finish, (failure: unknown) => reply.finishError(changeErrorText(failure)));
+        else if (drawn === undefined ? all.some(({ count }) => count > 0) : sight?.seesKey(drawn) === false) search();
+        else finish(drawn);
       },
     );
   },

@@ -87,12 +87,12 @@ export const execStep = {
   },
 } as const satisfies CommandSpec;
 
-/** @ASUSER user command argument*: a script with the rights of a user who may not do everything. */
+/** @ASUSER user command argument*: a script, or a command that checks rights itself, for a user who may not do everything. */
 export const userStep = {
   ...shared,
   name: '@ASUSER',
   summary: 'Runs a script for a user.',
-  arity: -5,
+  arity: -3,
   flags: [],
   isScript: true,
   run(context: CommandContext): void {
@@ -209,9 +209,10 @@ export function listKeys(context: CommandContext, slots: Iterable<number>, patte
   const all = pattern === '*';
   const gathered = new GatheredTexts();
   const found = gathered.texts;
+  const { sight } = context;
   for (const slot of slots) {
     context.keyspace.scanSlot(slot, (key) => {
-      if (all || globMatches(pattern, key)) gathered.push(key);
+      if ((all || globMatches(pattern, key)) && sight?.seesKey(key) !== false) gathered.push(key);
       return found.length < limit;
     });
     if (found.length >= limit) break;
@@ -241,9 +242,10 @@ export const randomStep = {
 /** A database above 0 is too large to count through: the first key from a drawn hash on. `goesOn` is asked at each expired one. */
 export function keyNear(context: CommandContext, draw: number, goesOn?: () => boolean): string | undefined {
   let found: string | undefined;
+  const { sight } = context;
   const take = (key: string): boolean => {
-    found = key;
-    return false;
+    if (sight?.seesKey(key) !== false) found = key;
+    return found === undefined;
   };
   context.keyspace.scanSlot(context.slot, take, metaRangeStart(context.slot, draw * 2 ** (POSITION_BITS - 32)), goesOn);
   if (found === undefined) context.keyspace.scanSlot(context.slot, take, undefined, goesOn);
@@ -290,6 +292,7 @@ export const scanStep = {
     const scanned = scanRange(context, place, Number(request.string(1)), Number(request.string(3)), {
       pattern: pattern === '' ? undefined : pattern,
       type: type === '' ? undefined : type,
+      sight: null,
     });
     context.give(SCANNED_SLOTS, scanned);
   },
@@ -312,7 +315,7 @@ export function scanOwnDatabase(
   cursor: number,
   options: { count: number; pattern: string; type: string },
 ): void {
-  const filter = { pattern: options.pattern || undefined, type: options.type || undefined };
+  const filter = { pattern: options.pattern || undefined, type: options.type || undefined, sight: context.sight };
   context.give(SCANNED_DATABASE, scanDatabase(context, cursor, options.count, filter));
 }
 

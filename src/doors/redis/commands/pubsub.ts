@@ -1,5 +1,6 @@
 /** Pub/sub: messages to whoever listens, on any node. What carries them is in pubsub/. */
 
+import type { Sight } from '../acl/sight.ts';
 import { globMatches } from '../keys/glob.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
@@ -152,7 +153,7 @@ const publishStep = (name: string, kind: 'channel' | 'shard'): CommandSpec => ({
 export const publishInTransaction = publishStep('@PUBLISH', 'channel');
 export const spublishInTransaction = publishStep('@SPUBLISH', 'shard');
 
-type Asker = Pick<ClientConnection, 'door' | 'kind'>;
+type Asker = Pick<ClientConnection, 'door' | 'kind'> & { readonly sight: Sight | null };
 
 /** Clients of the cluster port ask every node and add up. */
 const isAboutAll = (connection: Asker): boolean => connection.kind === 'single';
@@ -172,8 +173,9 @@ function sub(
     complexity: 'O(N), N names',
     arity,
     flags: ['pubsub', 'loading', 'stale'],
-    answer,
-    answerInScript: (door, request, reply) => answer({ door, kind: 'single' }, request, reply),
+    answer: ({ door, kind, user }, request, reply) =>
+      answer({ door, kind, sight: door.acl.sightOf(user) }, request, reply),
+    answerInScript: (door, request, reply, sight) => answer({ door, kind: 'single', sight }, request, reply),
   };
 }
 
@@ -185,8 +187,8 @@ const listNames =
       throw replyError(`ERR unknown subcommand or wrong number of arguments for '${word}'. Try PUBSUB HELP.`);
     }
     const pattern = request.count === 3 ? request.string(2) : '*';
-    const found = [...connection.door.pubsub.names(kind, isAboutAll(connection))].filter((name) =>
-      globMatches(pattern, name),
+    const found = [...connection.door.pubsub.names(kind, isAboutAll(connection))].filter(
+      (name) => globMatches(pattern, name) && connection.sight?.seesChannel(name) !== false,
     );
     reply.array(found.length);
     for (const name of found) reply.text(name);

@@ -150,13 +150,12 @@ export const info = {
 export const list = {
   ...shared,
   name: 'FT._LIST',
-  summary: 'Lists the indexes of the database.',
+  summary: 'Lists the indexes of the database that the user may read.',
   complexity: 'O(N), N indexes',
   arity: 1,
   flags: ['readonly'],
-  answer({ door, physicalDatabase }: ClientConnection, _request: Request, reply: ReplyWriter): void {
-    const names = door.executor.indexes.definitions(physicalDatabase).map(({ args }) => args[0] as string);
-    writeNames(reply, names);
+  answer({ door, physicalDatabase, user }: ClientConnection, _request: Request, reply: ReplyWriter): void {
+    writeNames(reply, door.executor.indexes.names(physicalDatabase, user));
   },
 } as const satisfies CommandSpec;
 

@@ -90,7 +90,7 @@ test('ACL LOG has what scripts were denied, up to acllog-max-len', async () => {
   await client.last(
     "CONFIG SET acllog-max-len 1|ACL SETUSER u on nopass +@all|AUTH u x|GET a|EVAL redis.call('get','b') 0",
   );
-  expect(((await client.line('ACL LOG')) as Decoded[]).map(String)).toEqual([
+  expect(((await client.last('RESET|ACL LOG')) as Decoded[]).map(String)).toEqual([
     expect.stringContaining('reason,key,context,lua,object,b,username,u'),
   ]);
 });

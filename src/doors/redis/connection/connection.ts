@@ -27,6 +27,9 @@ import type { ClientMemory } from '../../common/client-memory.ts';
 import type { HotKeys } from '../../common/hot-keys.ts';
 import { WindowShare } from '../../common/request-window.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
+import type { ExplainedDenial } from '../acl/denial.ts';
+import type { Denial } from '../acl/permissions.ts';
+import type { Sight } from '../acl/sight.ts';
 import { BlockedCommand } from '../blocking/blocked-command.ts';
 import { bracketed, clientLine } from '../commands/client-line.ts';
 import { CROSS_SLOT, commonSlot } from '../execution/routing.ts';
@@ -64,6 +67,11 @@ const JOINING_BYTES_MAX = 8_192;
 
 /** Ends a wait that is to go on in another physical database. */
 const SWAPPED = Buffer.from('-SWAPPED\r\n');
+
+/** For a database it begins as in Valkey. */
+function refusalText(denial: Denial | ExplainedDenial): string {
+  return 'text' in denial ? `NOPERM No permissions to access ${denial.text}` : deniedText(denial);
+}
 
 /** What all connections of a door share. */
 export interface ConnectionContext {
@@ -199,6 +207,10 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
 
   get hearsOwnKeysOnly(): boolean {
     return this.kind === 'cluster' && !this.door.configuration.hasClusterWideEvents;
+  }
+
+  get sight(): Sight | null {
+    return this.#authentication.permissions?.sight ?? null;
   }
 
   get noLoopId(): number {
@@ -398,7 +410,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
   #addRead(request: Request): boolean {
     const command = this.door.table.find(request);
     if (command?.isPlainRead !== true || !command.arityFits(request.count)) return false;
-    if (this.#authentication.denialOf(command, request) !== null) return false;
+    if (this.#denialOf(command, request) !== null) return false;
     return this.#host.reads.add(this, command, request, this.#parser.position);
   }
 
@@ -537,10 +549,13 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
   }
 
   observe(command: ConnectionCommand, request: Request): void {
-    const { monitors, tracking } = this.door;
+    const { monitors, tracking, acl } = this.door;
     if (monitors.size > 0 && !command.spec.flags.includes('admin')) {
       const line = monitorLine(this, command, request);
-      for (const monitor of monitors) monitor.push(line);
+      for (const monitor of monitors) {
+        const permissions = acl.permissionsOf(monitor.user);
+        if (permissions === null || permissions?.mayObserve(command, request, this.database)) monitor.push(line);
+      }
     }
     // As in Redis, the messages of a script or transaction reach their own sender behind its reply. Nor does a message
     // pass a reply that only waits for a subscription before it.
@@ -567,10 +582,17 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
   }
 
   refusalOf(command: ConnectionCommand, request: Request): string | undefined {
-    const denial = this.#authentication.denialOf(command, request);
+    const denial = this.#denialOf(command, request);
     if (denial === null) return this.#writesToStandby(command) ? ErrorText.readOnly : undefined;
     this.noteDenial(denial.reason, denial.object);
-    return deniedText(denial);
+    return refusalText(denial);
+  }
+
+  #denialOf(command: ConnectionCommand, request: Request): Denial | ExplainedDenial | null {
+    const { permissions } = this.#authentication;
+    return permissions === null
+      ? null
+      : permissions.checkIn(this.database, this.door.executor.databases, command, request);
   }
 
   /** A script is refused only when it calls a write. */
@@ -825,10 +847,15 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
     if (!authentication.refresh() || this.#subscriptions?.areAllowed(authentication.permissions) === false)
       this.closeAfterReplies();
     const monitor = this.door.monitors.has(this) ? this.door.table.byName('monitor') : undefined;
-    if (monitor && authentication.denialOf(monitor, Request.of('MONITOR'))) this.closeAfterReplies();
+    if (monitor && this.#denialOf(monitor, Request.of('MONITOR'))) this.closeAfterReplies();
     const { blocked } = this;
-    const denial = blocked && authentication.denialOf(blocked.command, blocked.request);
-    if (denial) blocked?.fail(deniedText(denial));
+    const denial = blocked && this.#denialOf(blocked.command, blocked.request);
+    if (denial) blocked?.fail(refusalText(denial));
+    this.#updateTracking();
+  }
+
+  #updateTracking(): void {
+    if (this.tracked !== undefined) this.door.tracking.setSight(this.tracked, this.sight);
   }
 
   /** The lease is back, or has been missing for too long. Messages that were kept back may not be for this user any more. */
@@ -844,6 +871,7 @@ export class Connection implements DispatchContext, Waiter, Listener, RunReader 
 
   #authenticationChanged(): void {
     this.#parser.isStranger = !this.authenticated;
+    this.#updateTracking();
     if (this.authenticated) this.#host.lobby.leave(this);
     else {
       this.#host.lobby.enter(this, this.remoteHost);

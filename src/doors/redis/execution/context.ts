@@ -2,6 +2,7 @@
 
 import type { Prng } from '../../../base/prng.ts';
 import type { ClusterVersion } from '../../../cluster/cluster-version.ts';
+import type { Sight } from '../acl/sight.ts';
 import type { LeftOver, Wait } from '../blocking/wait.ts';
 import type { CollectionLimits } from '../collections/limits.ts';
 import type { MemoryMeter } from '../eviction/memory-meter.ts';
@@ -87,6 +88,8 @@ export class CommandContext {
   indexes: SearchIndexes | undefined;
   /** Whose rights the commands of a script have; null: all. */
   user: string | null = null;
+  /** Undefined outside of a cluster. */
+  sightOf: ((user: string) => Sight | null) | undefined;
   readonly effects: Effects;
   /** Above -1: nothing was done, since the command belongs to this slot. */
   wantedSlot = -1;
@@ -133,6 +136,11 @@ export class CommandContext {
 
   get now_ms(): number {
     return this.keyspace.now_ms;
+  }
+
+  /** Of `user`. Null: it may learn the name of every key. */
+  get sight(): Sight | null {
+    return this.user === null ? null : (this.sightOf?.(this.user) ?? null);
   }
 
   get meter(): MemoryMeter | undefined {

@@ -74,6 +74,7 @@ export interface EvaluatorParts {
   readonly databases: DatabaseMap;
   readonly pubsub: PubSub;
   readonly indexes: SearchIndexes;
+  readonly sightOf: CommandContext['sightOf'];
 }
 
 export class Evaluator {
@@ -119,6 +120,7 @@ export class Evaluator {
     const find = (request: Request): RunnableCommand | undefined => runnable(parts.table, request);
     this.#context = new CommandContext(parts.configuration, parts.prng, find, parts.scripts, new Effects(this));
     this.#context.indexes = parts.indexes;
+    this.#context.sightOf = parts.sightOf;
     this.settingsChanged();
   }
 

@@ -14,6 +14,7 @@
 import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
+import type { Sight } from '../acl/sight.ts';
 import { GatheredTexts } from '../collections/gathering.ts';
 import { globMatches } from '../keys/glob.ts';
 import { metaKey, metaRangeStart } from '../keys/key-layout.ts';
@@ -64,6 +65,7 @@ export interface ScanFilter {
   readonly pattern: string | undefined;
   /** Name of a type, in small letters; undefined: all. */
   readonly type: string | undefined;
+  readonly sight: Sight | null;
 }
 
 /** One step within the slots `place.slot` to `last`: the keys, and where to go on (slot last + 1 when this range is done). */
@@ -240,5 +242,6 @@ function hasEnough(keys: GatheredTexts, looked: number, passed: number, count: n
 
 function passes(filter: ScanFilter, key: string, value: Buffer): boolean {
   if (filter.type !== undefined && TYPE_NAMES[typeOf(value)] !== filter.type) return false;
+  if (filter.sight?.seesKey(key) === false) return false;
   return filter.pattern === undefined || globMatches(filter.pattern, key);
 }

@@ -2,7 +2,7 @@
  * What an operation means to other clients. Search indexes change with it, and blocked clients are woken at once, since their
  * commands go through the log behind it. Messages (of scripts, keyspace events, invalidations) are collected, to be sent when it is committed.
  */
-import type { ClusterVersion } from '../../../cluster/cluster-version.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Blocking } from '../blocking/blocking.ts';
 import type { MemoryMeter } from '../eviction/memory-meter.ts';
 import type { AbsentKeys } from '../keys/absent-keys.ts';
@@ -11,7 +11,15 @@ import type { KeyObserver, Keyspace } from '../keys/keyspace.ts';
 import { expireOf, hasFlag, ValueFlag } from '../keys/value.ts';
 import type { Requester } from '../protocol/pending-reply.ts';
 import type { Request } from '../protocol/request.ts';
-import { CHANGED_KEYS, changedBy, FLUSHED, type Message, type MessageKind, memoryOf } from '../pubsub/kinds.ts';
+import {
+  CHANGED_KEYS,
+  changedBy,
+  FLUSHED,
+  inDatabase,
+  type Message,
+  type MessageKind,
+  memoryOf,
+} from '../pubsub/kinds.ts';
 import { updateIndexes } from '../search/tablet-parts.ts';
 import { type KeyChange, nameEvents } from './command-events.ts';
 
@@ -81,7 +89,7 @@ export class Effects implements KeyObserver {
     // A hash is also absent when all its fields have expired.
     if (after !== undefined && (stored === undefined || hasExpired || hasFlag(stored, ValueFlag.fieldsExpire)))
       this.audience.absentKeys?.created(slot, key, this.#now_ms);
-    this.invalidate(key);
+    this.invalidate(slot, key);
     if (configuration.eventClasses === '') return;
     if (hasExpired) this.notify('x', 'expired', slot, key);
     const before = hasExpired ? undefined : stored;
@@ -92,10 +100,17 @@ export class Effects implements KeyObserver {
   }
 
   /** Tells the clients that cache the key. */
-  invalidate(key: string): void {
+  invalidate(slot: number, key: string): void {
     if (!this.audience.pubsub.isTracked) return;
     const { node = this.audience.blocking.self, noLoopId = 0 } = this.author ?? {};
-    this.publish('tracking', noLoopId === 0 ? CHANGED_KEYS : changedBy(node, noLoopId), Buffer.from(key, 'latin1'));
+    this.report(noLoopId === 0 ? CHANGED_KEYS : changedBy(node, noLoopId), slot, Buffer.from(key, 'latin1'));
+  }
+
+  /** Tells of a key on one of the channels of `tracking`. */
+  report(channel: string, slot: number, key: Buffer): void {
+    const { audience } = this;
+    const database = audience.databases.numberOf(databaseOf(slot));
+    this.publish('tracking', audience.hasVersion(ClusterVersion.v0_7) ? inDatabase(channel, database) : channel, key);
   }
 
   keyAmended(slot: number, key: string, before: Buffer, after: Buffer): void {

@@ -40,7 +40,7 @@ export class FollowedKeys implements FollowedWrites {
     }
     this.#audience.absentKeys?.created(slot, key, this.#transaction.now_ms);
     this.#effects.wake(slot, key);
-    this.#effects.invalidate(key);
+    this.#effects.invalidate(slot, key);
   }
 
   rangeDeleted(lo: ByteKey, hi: ByteKey): void {

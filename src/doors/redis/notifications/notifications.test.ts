@@ -160,7 +160,7 @@ describe('client-side caching', () => {
 
 test('MONITOR shows commands without passwords, until its user loses the right', async () => {
   const monitor = await doors.single(1);
-  await writer.line('ACL SETUSER watcher on >secret +monitor');
+  await writer.line('ACL SETUSER watcher on >secret +monitor %R~*');
   await monitor.line('AUTH watcher secret');
   expect(await monitor.line('MONITOR')).toBe('OK');
   await writer.call('SET', 'a', '"\n\xff');
@@ -175,7 +175,7 @@ test("SLOWLOG has the commands of clients, and not the door's own steps", async 
   await writer.line('CONFIG SET slowlog-log-slower-than 0');
   const lines = 'WATCH l|MULTI|RPUSH l 1|EXEC|BLPOP l 0|KEYS a*|DBSIZE|ACL SETUSER anna on nopass ~l +@all|AUTH anna x';
   for (const line of [...lines.split('|'), 'EVAL return 1 l']) await writer.line(line);
-  const entries = (await writer.line('SLOWLOG GET')) as string[][][];
+  const entries = (await writer.last('RESET|SLOWLOG GET')) as string[][][];
   expect(entries.map((entry) => entry[3]?.join(' '))).toEqual(['EVAL return 1 l', 'KEYS a*', 'BLPOP l 0', 'EXEC']);
 });
 

@@ -1,13 +1,14 @@
 /**
  * Client-side caching: which clients of this node have read which keys. While there are any, every leader sends this
  * node the names of the keys that it changes (effects.ts). Whenever some of those may have been lost, all caches are
- * declared void, as after FLUSHALL.
+ * declared void, as after FLUSHALL. A client is told no name that its user does not see, unless it has sent that name itself.
  */
 
 import type { NodeId } from '../../../cluster/view.ts';
 import { CacheAccount } from '../../common/cache-share.ts';
+import { Sight } from '../acl/sight.ts';
 import type { Request } from '../protocol/request.ts';
-import { FLUSHED, READ_BY_SCRIPT } from '../pubsub/kinds.ts';
+import { FLUSHED, parseReport, READ_BY_SCRIPT } from '../pubsub/kinds.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { Command } from '../table/command-table.ts';
 import { hasPrefixOf } from './prefixes.ts';
@@ -35,6 +36,8 @@ export interface TrackedClient {
   options: TrackingOptions;
   /** CLIENT CACHING has made an exception for the next command or transaction. */
   isException: boolean;
+  /** Of its user. */
+  sight: Sight | null;
   readonly keys: Set<string>;
   readonly connection: Recipient;
   /** The channel on which its own changes are reported under NOLOOP. */
@@ -75,11 +78,12 @@ export class Tracking {
     this.#pubsub = pubsub;
     this.#connections = connections;
     this.#limits = limits;
-    pubsub.onInvalidation = (key, channel) => {
-      if (channel === FLUSHED) this.flushes += 1;
+    pubsub.onInvalidation = (key, report = '') => {
+      if (report === FLUSHED) this.flushes += 1;
+      const { channel, database } = parseReport(report);
       if (key === undefined) this.invalidateAll();
-      else if (channel === READ_BY_SCRIPT) for (const client of this.#scripted) this.#remember(client, key);
-      else this.#invalidate(key, channel);
+      else if (channel !== READ_BY_SCRIPT) this.#invalidate(key, channel, database);
+      else for (const client of this.#scripted) if (this.#mayName(client, key, database)) this.#remember(client, key);
     };
     pubsub.onDelivered = () => {
       if (this.#gathered.size === 0) return;
@@ -117,6 +121,25 @@ export class Tracking {
     this.#broadcast.delete(client);
     this.#scripted.delete(client);
     if (this.#clients.size === 0) this.#pubsub.track(false);
+  }
+
+  /** Its cache is void when it sees other keys than before, since it has not been told of those that it did not see. */
+  setSight(client: TrackedClient, sight: Sight | null): void {
+    if (Sight.areSame(client.sight, sight)) return;
+    client.sight = sight;
+    for (const key of client.keys) this.#forget(client, key);
+    this.#gathered.delete(client);
+    this.#tell(client, undefined);
+  }
+
+  /** A node that has not yet heard of cluster version 7 reports no database. A client that may have missed a key by that drops all. */
+  #mayName(client: TrackedClient, key: string, database: number | undefined): boolean {
+    const { sight } = client;
+    if (sight === null) return true;
+    if (!sight.seesKey(key)) return false;
+    if (database !== undefined) return sight.seesDatabase(database);
+    if (!sight.seesAllDatabases) this.#tell(client, undefined);
+    return sight.seesAllDatabases;
   }
 
   /** The client's command is on its way. */
@@ -165,11 +188,14 @@ export class Tracking {
   }
 
   /** A NOLOOP client goes on tracking what it has written: it may have read the key again before this report came. */
-  #invalidate(key: string, channel: string | undefined): void {
-    for (const client of this.#readers.get(key) ?? []) if (client.ownChanges !== channel) this.#drop(client, key);
+  #invalidate(key: string, channel: string, database: number | undefined): void {
+    for (const client of this.#readers.get(key) ?? []) {
+      const isForeign = database !== undefined && client.sight?.seesDatabase(database) === false;
+      if (client.ownChanges !== channel && !isForeign) this.#drop(client, key);
+    }
     for (const client of this.#broadcast) {
       if (client.ownChanges === channel) continue;
-      if (hasPrefixOf(client.options.prefixes, key))
+      if (hasPrefixOf(client.options.prefixes, key) && this.#mayName(client, key, database))
         this.#gathered.set(client, (this.#gathered.get(client) ?? new Set<string>()).add(key));
     }
   }

@@ -9,3 +9,12 @@ export function hearsCommandEvents(kind: Kind, name: string): boolean {
   if (kind === 'shard') return false;
   return name.startsWith('__key') ? !ONLY_EXPIRED.test(name) : kind === 'pattern' && EARLY_WILDCARD.test(name);
 }
+
+const EVENT_CHANNEL = /^__key(space|event)@(\d+)__:/;
+
+/** What the channel of a keyspace event tells. Without `key`, the message is the key. Undefined for other channels. */
+export function eventOf(channel: string): { database: number; key: string | undefined } | undefined {
+  const [head, form, database] = EVENT_CHANNEL.exec(channel) ?? [];
+  if (head === undefined) return undefined;
+  return { database: Number(database), key: form === 'space' ? channel.slice(head.length) : undefined };
+}

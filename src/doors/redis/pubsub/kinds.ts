@@ -19,6 +19,16 @@ export const READ_BY_SCRIPT = 'read';
 /** Instead of CHANGED_KEYS, for the changes of a client that tracks with NOLOOP. */
 export const changedBy = (node: number, client: number): string => `${node}:${client}`;
 
+/** From cluster version 7 on, the channel of a report about a key ends with the number of the key's database. */
+export const inDatabase = (channel: string, database: number): string => `${channel}@${database}`;
+
+export function parseReport(report: string): { channel: string; database: number | undefined } {
+  const at = report.indexOf('@');
+  return at < 0
+    ? { channel: report, database: undefined }
+    : { channel: report.slice(0, at), database: Number(report.slice(at + 1)) };
+}
+
 /** What clients can subscribe to. */
 export interface Channel {
   readonly kind: Exclude<MessageKind, 'tracking'>;

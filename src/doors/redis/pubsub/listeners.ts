@@ -1,5 +1,6 @@
 /** Who listens to what on this node. */
 import type { NodeId } from '../../../cluster/view.ts';
+import type { Sight } from '../acl/sight.ts';
 import { globMatches } from '../keys/glob.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { hearsCommandEvents } from './event-names.ts';
@@ -41,6 +42,8 @@ export interface Listener {
    * has a subscriber, so `keyspace-events-scope` only has to lift this filter.
    */
   readonly hearsOwnKeysOnly?: boolean;
+  /** It gets the keyspace events only of these keys. */
+  readonly sight?: Sight | null;
   /** Sends bytes that are no answer, in their order. */
   push(bytes: Buffer): void;
   /** As `push`, but the bytes and all behind them wait until the result is settled. */
@@ -110,12 +113,16 @@ export class Listeners {
     isGuarded: boolean,
     places?: Place[],
   ): number {
-    const isForeignEvent = !isOwn && KEY_EVENT.test(channel);
+    const isEvent = channel.startsWith('__key') && KEY_EVENT.test(channel);
     let count = 0;
     for (const [listeners, pattern] of this.#audience(kind, channel)) {
       const frames = new MessageFrames(pattern === undefined ? kind : 'pattern', channel, message, pattern);
       for (const listener of listeners) {
-        if (isForeignEvent && listener.hearsOwnKeysOnly) continue;
+        if (
+          isEvent &&
+          ((!isOwn && listener.hearsOwnKeysOnly) || listener.sight?.seesChannel(channel, message) === false)
+        )
+          continue;
         if (places === undefined) listener.push(frames.of(listener.resp3));
         else places.push(listener.prepare(frames.of(listener.resp3)));
         listener.heard.note(from, now_ms);

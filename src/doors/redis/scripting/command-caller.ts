@@ -6,6 +6,7 @@
 
 import { copyBytes } from '../../../base/copy-bytes.ts';
 import { Outcome, RefusedError } from '../../../tablet/operation.ts';
+import type { ExplainedDenial } from '../acl/denial.ts';
 import type { Denial, Permissions } from '../acl/permissions.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { onlyRemoves } from '../execution/removals.ts';
@@ -46,7 +47,7 @@ export interface CallerContext {
   /** For `answerInScript` of the table's commands. */
   readonly door?: () => unknown;
   /** For ACL LOG. */
-  readonly denied?: (user: string, denial: Denial) => void;
+  readonly denied?: (user: string, denial: Denial | ExplainedDenial) => void;
 }
 
 export class CommandCaller implements ReplyHolder {
@@ -207,11 +208,19 @@ export class CommandCaller implements ReplyHolder {
     return hasSlot ? this.#slotRefusal(context, slot) : undefined;
   }
 
-  #denialOf({ user }: CommandContext, command: Command, request: Request): string | undefined {
-    const denial = this.#permissions?.check(command, request);
-    if (!denial) return undefined;
-    this.#denied?.(user ?? '', denial);
-    return DENIALS[denial.reason];
+  #denialOf(context: CommandContext, command: Command, request: Request): string | undefined {
+    const denial = this.#check(context, command, request);
+    if (denial === null) return undefined;
+    this.#denied?.(context.user ?? '', denial);
+    if (!('text' in denial)) return DENIALS[denial.reason];
+    return `ERR ACL failure in script: No permissions to access ${denial.text}`;
+  }
+
+  /** The slot tells the database: after a WATCH in another one, it is not the one that the connection has selected. */
+  #check(context: CommandContext, command: Command, request: Request): Denial | ExplainedDenial | null {
+    if (this.#permissions === null) return null;
+    const { databases } = context.effects.audience;
+    return this.#permissions.checkIn(databases.numberOf(databaseOf(context.slot)), databases, command, request);
   }
 
   #slotRefusal(context: CommandContext, slot: number): string | undefined {
@@ -229,7 +238,7 @@ export class CommandCaller implements ReplyHolder {
     if (typeof request === 'string') return this.#raise(state, request);
     const command = this.#table.resolve(request);
     if (command === undefined) return this.#raise(state, 'ERR Invalid command passed to redis.acl_check_cmd()');
-    const isAllowed = this.#permissions === null || this.#permissions.check(command, request) === null;
+    const isAllowed = this.#context === undefined || this.#check(this.#context, command, request) === null;
     machine.lua.lua_pushboolean(state, isAllowed ? 1 : 0);
     return 1;
   };
@@ -241,11 +250,11 @@ export class CommandCaller implements ReplyHolder {
 }
 
 /** The node of a client that tracks keys knows only those that the script declares. */
-function reportReads({ request, effects }: CommandContext, command: Command, script: Request): void {
+function reportReads({ request, effects, slot }: CommandContext, command: Command, script: Request): void {
   const declared = script.rest(3).slice(0, Number(script.integer(2)));
   for (const { index } of command.keyIndexes(request) ?? []) {
     const key = request.bytes(index);
-    if (!declared.some((each) => each.equals(key))) effects.publish('tracking', READ_BY_SCRIPT, Buffer.from(key));
+    if (!declared.some((each) => each.equals(key))) effects.report(READ_BY_SCRIPT, slot, Buffer.from(key));
   }
 }
 

@@ -47,6 +47,6 @@ export function publishAtCommit(context: CommandContext, kind: 'channel' | 'shar
 export function runForScript({ spec, fullName }: Command, context: CommandContext, door: unknown): boolean {
   const run = COMMANDS[fullName] ?? (isDatabaseSlot(context.slot) ? spec.runInDatabase : undefined);
   if (run !== undefined) run(context);
-  else spec.answerInScript?.(door, context.request, context.reply);
+  else spec.answerInScript?.(door, context.request, context.reply, context.sight);
   return run !== undefined || spec.answerInScript !== undefined;
 }

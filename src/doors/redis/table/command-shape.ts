@@ -8,6 +8,7 @@
  *   refusal  nothing: the error says what to do instead
  *   control  the connection itself (MULTI, EXEC, WATCH ...), handled by the connection
  */
+import type { Sight } from '../acl/sight.ts';
 import type { CommandContext } from '../execution/context.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
@@ -133,6 +134,7 @@ export interface CommandShape<Connection> {
     door: Connection extends { door: infer Door } ? Door : unknown,
     request: Request,
     reply: ReplyWriter,
+    sight: Sight | null,
   ): void;
   start?(connection: Connection, request: Request, pending: PendingReply): void;
   /** For a command with `start` beside `run` or `answer`: whether this request needs `start`. */

@@ -5,6 +5,8 @@
  */
 import { type Catalog, type CatalogRecords, CatalogRefusal } from '../../../../cluster/catalog/catalog.ts';
 import { type SlotSpan, sectionsOf, type TabletView } from '../../../../cluster/view.ts';
+import type { Sight } from '../../acl/sight.ts';
+import type { DatabaseMap } from '../../execution/database-map.ts';
 import type { Topology } from '../../execution/topology.ts';
 import { databaseSlotsIn, isDatabaseSlot, type SlotRange, slotOfDatabase } from '../../keys/databases.ts';
 import { replyError } from '../../protocol/errors.ts';
@@ -37,6 +39,7 @@ type IndexChange = { readonly create: IndexDefinition } | { readonly drop: reado
 
 /** As acl/permissions.ts has it. */
 interface Permissions {
+  readonly sight: Sight | null;
   coversPrefix(prefix: string, right: 'read' | 'write'): boolean;
 }
 
@@ -65,9 +68,11 @@ const rangeOf = ({ slotFirst, slotLast }: SlotSpan): SlotRange => ({ first: slot
 export class SearchIndexes {
   readonly #catalog: Catalog;
   readonly #topology: Topology;
+  readonly #databases: DatabaseMap;
   readonly #permissionsOf: PermissionsOf;
 
-  constructor(catalog: Catalog, topology: Topology, permissionsOf: PermissionsOf) {
+  constructor(catalog: Catalog, topology: Topology, databases: DatabaseMap, permissionsOf: PermissionsOf) {
+    this.#databases = databases;
     this.#catalog = catalog;
     this.#topology = topology;
     this.#permissionsOf = permissionsOf;
@@ -119,10 +124,25 @@ export class SearchIndexes {
     return schema;
   }
 
-  requireRights({ prefixes }: Schema, user: string | null, right: 'read' | 'write'): void {
-    const permissions = user === null ? null : this.#permissionsOf(user);
-    if (permissions === null || prefixes.every((prefix) => permissions?.coversPrefix(prefix, right))) return;
+  requireRights(schema: Schema, user: string | null, right: 'read' | 'write'): void {
+    if (this.#hasRights(schema, user, right)) return;
     throw replyError(`NOPERM this user has no permissions to ${right} all keys with the prefixes of the index`);
+  }
+
+  /** Of the indexes of a physical database that the user may open. */
+  names(database: number, user: string): string[] {
+    const readable = this.definitions(database).filter((definition) =>
+      this.#hasRights(schemaOf(definition), user, 'read'),
+    );
+    return readable.map(({ args }) => args[0] as string);
+  }
+
+  /** The database is looked at for a cursor, which can be read from any other. */
+  #hasRights({ prefixes, definition }: Schema, user: string | null, right: 'read' | 'write'): boolean {
+    const permissions = user === null ? null : this.#permissionsOf(user);
+    if (permissions === null) return true;
+    if (permissions?.sight?.seesDatabase(this.#databases.numberOf(definition.database)) === false) return false;
+    return prefixes.every((prefix) => permissions?.coversPrefix(prefix, right));
   }
 
   /** These reject as the catalog does. */
