@@ -4,7 +4,7 @@
  */
 import { FolkmootError } from '../../base/errors.ts';
 import type { RespValue } from '../../clients/redis/resp-connection.ts';
-import { type RedisAddress, RedisServer } from './server.ts';
+import { ANY_DATABASE, type RedisAddress, RedisServer } from './server.ts';
 
 export const CURE_OF_LOSS =
   'If the source is right, flush the target and import again. If not, the target has the keys: keep it.';
@@ -86,8 +86,8 @@ export class ChangeFeed {
 
   async #open(): Promise<void> {
     const server = this.#server;
-    await server.ask(0, 'HELLO', '3');
-    await server.ask(0, 'CLIENT', 'TRACKING', 'ON', 'BCAST');
+    await server.ask(ANY_DATABASE, 'HELLO', '3');
+    await server.ask(ANY_DATABASE, 'CLIENT', 'TRACKING', 'ON', 'BCAST');
     const [before, now] = [this.#state, await this.#askState()];
     if (before !== undefined && now.hasRestartedWithoutLogSince(before)) {
       throw new FolkmootError(
@@ -101,7 +101,7 @@ export class ChangeFeed {
   }
 
   async #sync(): Promise<void> {
-    const [reply] = await this.#server.batch(0, [['CLIENT', 'TRACKING', 'SYNC']]);
+    const [reply] = await this.#server.batch(ANY_DATABASE, [['CLIENT', 'TRACKING', 'SYNC']]);
     this.isExact = reply === 'OK';
   }
 
@@ -114,7 +114,7 @@ export class ChangeFeed {
     if (before?.differs(now, 'cmdstat_swapdb'))
       this.#listener.missed('databases of the source were swapped', 'possible');
     // Redis sends its reports behind the replies of the same turn.
-    await this.#server.ask(0, 'PING');
+    await this.#server.ask(ANY_DATABASE, 'PING');
   }
 
   async #askState(): Promise<ServerState> {

@@ -50,3 +50,19 @@ test('a collection that is too large for DUMP is read by ordinary commands', asy
       ?.sort(),
   ).toEqual(members.sort());
 });
+
+test('a user exports the database that it is held to, but is refused where keys may be hidden from it', async () => {
+  const [doors, folder] = [await startDoors(1, 1), mkdtempSync(join(tmpdir(), 'folkmoot-export-'))];
+  onTestFinished(async () => {
+    await doors.stop();
+    rmSync(folder, { recursive: true });
+  });
+  const client = await doors.single();
+  await client.last('SELECT 2|MSET open 1 hidden 2|ACL SETUSER u on >secret +@all ~* db=2');
+  const [address, path] = [`redis://u:secret@127.0.0.1:${client.socket.remotePort}/2`, join(folder, 'dump.rdb')];
+  const run = () => exportRdbFile(parseRedisUrl(address, 0), path, () => {});
+  expect(await run()).toBe(true);
+  expect(readFileSync(path, 'latin1')).toContain('hidden');
+  await client.line('ACL SETUSER u resetkeys ~open');
+  await expect(run()).rejects.toThrow('may not read all keys');
+});

@@ -20,7 +20,7 @@ import { CopiedKeys } from './copied-keys.ts';
 import { batchesOf, readKeys, Tally, versionOf } from './key-copier.ts';
 import { ScratchMap } from './scratch-map.ts';
 import { searchIndexesOf } from './search-indexes.ts';
-import type { RedisAddress } from './server.ts';
+import { ANY_DATABASE, type RedisAddress } from './server.ts';
 import { Primary, requireSingleEndpoint } from './source.ts';
 
 const NEEDS = { redis: 'Redis 7.4 or newer; for Valkey, add ?for=valkey to the URL', valkey: 'Valkey 9 or newer' };
@@ -85,7 +85,10 @@ async function* distinctKeys(source: Primary, database: number): AsyncGenerator<
 async function* contentOf(job: Export): AsyncGenerator<Buffer> {
   const { source } = job;
   yield fileHeader(job.version);
-  yield Buffer.from(String(await source.server.ask(0, 'FUNCTION', 'DUMP')), 'latin1').subarray(0, -TRAILER_BYTES);
+  yield Buffer.from(String(await source.server.ask(ANY_DATABASE, 'FUNCTION', 'DUMP')), 'latin1').subarray(
+    0,
+    -TRAILER_BYTES,
+  );
   const { database } = source.server.address;
   // Not those that INFO names: it leaves out what it cannot count while a leader is missing.
   for (const number of database === undefined ? Array(DATABASE_COUNT).keys() : [database]) {

@@ -10,7 +10,7 @@ import { CopiedKeys } from './copied-keys.ts';
 import { batchesOf, PROGRESS_MS, Tally } from './key-copier.ts';
 import { Mirror } from './mirror.ts';
 import type { ScratchMap } from './scratch-map.ts';
-import { Interrupted } from './server.ts';
+import { ANY_DATABASE, Interrupted } from './server.ts';
 import type { Transfer } from './transfer.ts';
 
 /** Between rounds; also the least time that a round gives to a pass. */
@@ -121,7 +121,7 @@ export class Follower {
   }
 
   async #askEvictions(): Promise<string | undefined> {
-    const [info] = await this.#transfer.target.batch(0, [['INFO', 'stats']]);
+    const [info] = await this.#transfer.target.batch(ANY_DATABASE, [['INFO', 'stats']]);
     return /^evicted_keys:(\d+)/m.exec(String(info))?.[1];
   }
 
@@ -173,7 +173,7 @@ export class Follower {
     const changed = changes.take();
     // Afterwards, since those keys may be the first of their database.
     await this.#transfer.findDatabases();
-    await target.ask(0, 'PING');
+    await target.ask(ANY_DATABASE, 'PING');
     if (target.interruptions !== this.#targetInterruptions) changes.missed('the target has missed a request');
     this.#targetInterruptions = target.interruptions;
     // The first copy is not begun anew: a large one might never end.

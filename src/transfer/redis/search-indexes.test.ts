@@ -21,18 +21,18 @@ test('FT.INFO gives the command back, with its flags in the order that Redis nee
   );
 });
 
-test('an index that the user may not read is named', async () => {
+test('an index that the user may not ask about is named', async () => {
   const doors = await startDoors();
   onTestFinished(() => doors.stop());
   const client = await doors.single();
   await client.last('FT.CREATE a PREFIX 1 a: SCHEMA n NUMERIC|FT.CREATE b PREFIX 1 b: SCHEMA n NUMERIC');
-  await client.line('ACL SETUSER u on >secret +@all ~a:*');
+  await client.line('ACL SETUSER u on >secret +@all -ft.info ~a:*');
   const server = new RedisServer(parseRedisUrl(`redis://u:secret@127.0.0.1:${client.socket.remotePort}`, 0));
   onTestFinished(() => server.close());
   const warnings: string[] = [];
   const indexes = await searchIndexesOf(server, (line) => warnings.push(line));
-  expect(indexes.map(({ command }) => command[1])).toEqual(['a']);
-  expect(warnings).toEqual([expect.stringContaining('the search index "b" cannot be copied: NOPERM')]);
+  expect(indexes).toEqual([]);
+  expect(warnings).toEqual([expect.stringContaining('the search index "a" cannot be copied: NOPERM')]);
 });
 
 test('every option that changes an answer is passed on, and what the source keeps apart or hides is named', () => {

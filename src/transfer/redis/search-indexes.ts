@@ -2,7 +2,7 @@
 import { RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
 import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
 import type { Database } from './key-copier.ts';
-import type { RedisServer } from './server.ts';
+import { ANY_DATABASE, type RedisServer } from './server.ts';
 
 /**
  * The entries of FT.INFO's `index_definition` whose option has another name. Every other entry is passed on in capitals, so that the
@@ -120,7 +120,7 @@ export function describeIndex(
 /** Those of the databases that the server's address names. A server without search has none. `warn` is told what the user may not read. */
 export async function searchIndexesOf(server: RedisServer, warn: (line: string) => void): Promise<SearchIndex[]> {
   const info = String(
-    await server.batch(0, [
+    await server.batch(ANY_DATABASE, [
       ['INFO', 'server'],
       ['INFO', 'cluster'],
     ]),

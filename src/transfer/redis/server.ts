@@ -58,6 +58,9 @@ export interface ServerOptions {
   readonly onPush?: (value: RespValue) => void;
 }
 
+/** For commands that are about no database. They go without SELECT, since the user may lack database 0. */
+export const ANY_DATABASE = -1;
+
 export class RedisServer {
   readonly address: RedisAddress;
   /** Batches that got no answer, or a passing error. Their writes may take effect later, and the server may have restarted. */
@@ -65,8 +68,8 @@ export class RedisServer {
   readonly #retries: number;
   readonly #onPush: ((value: RespValue) => void) | undefined;
   #connection: RespConnection | undefined;
-  /** -1 until the connection is set up. */
-  #database = -1;
+  #isSetUp = false;
+  #database = ANY_DATABASE;
   #mayRetry = false;
 
   constructor(address: RedisAddress, { retries = BACKOFF.retries, onPush }: ServerOptions = {}) {
@@ -110,7 +113,8 @@ export class RedisServer {
   close(): void {
     this.#connection?.close();
     this.#connection = undefined;
-    this.#database = -1;
+    this.#isSetUp = false;
+    this.#database = ANY_DATABASE;
   }
 
   async #ready(database: number): Promise<RespConnection> {
@@ -123,10 +127,12 @@ export class RedisServer {
       onPush: this.#onPush,
     });
     const connection = this.#connection;
-    if (this.#database < 0 && login.length > 0) this.#check(await connection.send('AUTH', ...login), true);
+    if (!this.#isSetUp && login.length > 0) this.#check(await connection.send('AUTH', ...login), true);
     // An import needs no order between keys, and is many times faster without. Other servers answer with an error.
-    if (this.#database < 0 && this.#onPush === undefined) await connection.send('CLIENT', 'ORDER', 'TABLET');
-    if (this.#database !== database) this.#check(await connection.send('SELECT', String(database)), true);
+    if (!this.#isSetUp && this.#onPush === undefined) await connection.send('CLIENT', 'ORDER', 'TABLET');
+    this.#isSetUp = true;
+    if (database === ANY_DATABASE || database === this.#database) return connection;
+    this.#check(await connection.send('SELECT', String(database)), true);
     this.#database = database;
     return connection;
   }

@@ -1,10 +1,11 @@
 /** The source of an import: its primaries, and their keys. */
+import { randomUUID } from 'node:crypto';
 import { FolkmootError } from '../../base/errors.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
 import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
 import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { BATCH_KEYS } from './key-copier.ts';
-import { Interrupted, type RedisAddress, RedisServer, type ServerOptions } from './server.ts';
+import { ANY_DATABASE, Interrupted, type RedisAddress, RedisServer, type ServerOptions } from './server.ts';
 
 type SlotsNode = [host: string | null, port: number];
 type SlotsRange = [first: number, last: number, primary: SlotsNode, ...replicas: SlotsNode[]];
@@ -13,7 +14,10 @@ type SlotsRange = [first: number, last: number, primary: SlotsNode, ...replicas:
 const NO_KEY = -2;
 
 const isCluster = async (server: RedisServer): Promise<boolean> =>
-  String(await server.ask(0, 'INFO', 'cluster')).includes('cluster_enabled:1');
+  String(await server.ask(ANY_DATABASE, 'INFO', 'cluster')).includes('cluster_enabled:1');
+
+const isFolkmoot = async (server: RedisServer): Promise<boolean> =>
+  String(await server.ask(ANY_DATABASE, 'INFO', 'server')).includes('server_name:folkmoot');
 
 export async function requireSingleEndpoint(server: RedisServer): Promise<void> {
   if (!(await isCluster(server))) return;
@@ -109,7 +113,7 @@ export class Source {
     let failure: unknown;
     for (const node of new Set([this.#informant, ...this.#nodes.values()])) {
       try {
-        const ranges = (await node.server.ask(0, 'CLUSTER', 'SLOTS')) as SlotsRange[];
+        const ranges = (await node.server.ask(ANY_DATABASE, 'CLUSTER', 'SLOTS')) as SlotsRange[];
         this.#informant = node;
         return ranges;
       } catch (error) {
@@ -138,6 +142,7 @@ export function requireOwner(server: RedisServer, reply: unknown): void {
 export class Primary {
   readonly server: RedisServer;
   readonly #databases = new Set<number>();
+  #namesAllKeys = false;
 
   constructor(address: RedisAddress, options?: ServerOptions) {
     this.server = new RedisServer(address, options);
@@ -147,7 +152,7 @@ export class Primary {
   async databases(): Promise<number[]> {
     const { database } = this.server.address;
     if (database !== undefined) return [database];
-    const info = String(await this.server.ask(0, 'INFO', 'keyspace'));
+    const info = String(await this.server.ask(ANY_DATABASE, 'INFO', 'keyspace'));
     if (!/^db/m.test(info)) await this.#countEach();
     for (const [, number] of info.matchAll(/^db(\d+):/gm)) this.#databases.add(Number(number));
     return [...this.#databases];
@@ -155,13 +160,26 @@ export class Primary {
 
   /** Folkmoot lists no database while a tablet has no leader. DBSIZE waits for the tablets of its own. */
   async #countEach(): Promise<void> {
-    if (!String(await this.server.ask(0, 'INFO', 'server')).includes('server_name:folkmoot')) return;
+    if (!(await isFolkmoot(this.server))) return;
     const count = (await isCluster(this.server)) ? 1 : DATABASE_COUNT;
     for (let number = 0; number < count; number += 1)
       if ((await this.server.ask(number, 'DBSIZE')) !== 0) this.#databases.add(number);
   }
 
+  /** Redis names the keys that the user may not read, so they are reported as left out. Folkmoot hides them, and nobody would miss them. */
+  async #requireAllKeys(database: number): Promise<void> {
+    const { server } = this;
+    const [reply] = await server.batch(database, [['DUMP', randomUUID()]]);
+    const hasPatterns = reply instanceof RespError && /^NOPERM .*keys used as arguments/.test(reply.text);
+    if (hasPatterns && (await isFolkmoot(server))) {
+      const problem = `${server.name}: the user may not read all keys, so the copy could lack some`;
+      throw new FolkmootError('UNAUTHORIZED', problem, 'Give a user with the rule %R~*.');
+    }
+    this.#namesAllKeys = true;
+  }
+
   async *keys(database: number, count = BATCH_KEYS): AsyncGenerator<string[]> {
+    if (!this.#namesAllKeys) await this.#requireAllKeys(database);
     let cursor = '0';
     do {
       const page = (await this.server.ask(database, 'SCAN', cursor, 'COUNT', String(count))) as [string, string[]];

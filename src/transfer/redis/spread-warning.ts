@@ -1,7 +1,7 @@
 /** Warns who moves a program for one Redis into a database whose keys are spread, where its commands would get CROSSSLOT. */
 import { RespError } from '../../clients/redis/resp-connection.ts';
 import type { Database } from './key-copier.ts';
-import type { RedisServer } from './server.ts';
+import { ANY_DATABASE, type RedisServer } from './server.ts';
 
 /** They take several keys, and the single-endpoint port does not split them. */
 const SEVERAL_KEYS = new Set(
@@ -12,7 +12,7 @@ const SEVERAL_KEYS = new Set(
 
 /** The names, in small letters. Undefined when the server does not tell. */
 export async function commandsRunBy(source: RedisServer): Promise<string[] | undefined> {
-  const [statistics] = await source.batch(0, [['INFO', 'commandstats']]);
+  const [statistics] = await source.batch(ANY_DATABASE, [['INFO', 'commandstats']]);
   if (typeof statistics !== 'string') return undefined;
   return [...statistics.matchAll(/^cmdstat_(\w+):/gm)].map(([, name = '']) => name);
 }

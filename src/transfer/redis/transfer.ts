@@ -10,7 +10,7 @@ import {
   type SearchIndex,
   searchIndexesOf,
 } from './search-indexes.ts';
-import type { RedisServer } from './server.ts';
+import { ANY_DATABASE, type RedisServer } from './server.ts';
 import type { Primary, Source } from './source.ts';
 import { commandsRunBy, spreadWarning } from './spread-warning.ts';
 
@@ -113,12 +113,12 @@ export class Transfer {
 
   /** False when the target refuses them. Redis before 7.0 has none. */
   async #copyFunctions(): Promise<boolean> {
-    const [libraries, dump] = await this.#first.batch(0, [
+    const [libraries, dump] = await this.#first.batch(ANY_DATABASE, [
       ['FUNCTION', 'LIST'],
       ['FUNCTION', 'DUMP'],
     ]);
     if (!Array.isArray(libraries) || libraries.length === 0) return true;
-    const [reply] = await this.target.batch(0, [['FUNCTION', 'RESTORE', String(dump), 'REPLACE']]);
+    const [reply] = await this.target.batch(ANY_DATABASE, [['FUNCTION', 'RESTORE', String(dump), 'REPLACE']]);
     if (reply !== 'OK') this.print(`left out: functions: ${JSON.stringify(reply)}`);
     return reply === 'OK';
   }
