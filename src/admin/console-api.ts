@@ -263,6 +263,8 @@ export interface Query {
   readonly rows?: number;
   /** For CQL: `next` of the page before. */
   readonly page?: string;
+  /** For CQL rows that begin with a keyspace and a table: leaves out the tables that the user may not read. */
+  readonly onlyReadable?: boolean;
   /** Asks for the next piece of a `LongValue` of this query's result, which comes as `value`. */
   readonly piece?: { readonly index: number; readonly from: number; readonly digest: string };
 }

@@ -18,6 +18,7 @@ const isQuery = recordOf({
   write: optional(flag),
   rows: optional(count),
   page: optional(text),
+  onlyReadable: optional(flag),
   piece: optional(recordOf({ index: count, from: count, digest: text })),
 }) as Shape<Query>;
 const isTransactionId = recordOf({ node: text, backendPid: count, startedAt_us: count });

@@ -690,6 +690,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.button('Cancel').click();
     await ui.button('CQL').click();
     await ui.page.getByLabel('CQL command').waitFor();
+    await ui.shows('Tables', 'There is none that you can see');
     expect(await ui.run('SELECT * FROM shop.carts')).toContain('has no SELECT permission');
     if (!nodesFindPostgres) return;
     await ui.button('SQL').click();

@@ -35,7 +35,13 @@ function quoted(name: Row[number] | undefined): string {
 /** CQL pages by the door's own state, SQL by offset. */
 async function page(door: TableDoor, database: string, text: string, cursor: string | undefined, count: number) {
   if (door === 'cql') {
-    const { columns, types, rows, next } = await rowsOf(door, { text, rows: count, ...(cursor && { page: cursor }) });
+    const onlyReadable = text === LISTS.cql;
+    const { columns, types, rows, next } = await rowsOf(door, {
+      text,
+      rows: count,
+      onlyReadable,
+      ...(cursor && { page: cursor }),
+    });
     return { columns, types, items: rows, next };
   }
   const offset = Number(cursor ?? 0);

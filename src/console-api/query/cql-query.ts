@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import type { Query, QueryResult, Rows } from '../../admin/console-api.ts';
 import { readPageHead } from '../../clients/cql/cql-connection.ts';
 import { FrameConnection, readError } from '../../clients/cql/frame-connection.ts';
+import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { parse } from '../../doors/cql/language/parse.ts';
 import type { ByteReader } from '../../doors/cql/protocol/byte-reader.ts';
 import { Consistency, Opcode } from '../../doors/cql/protocol/messages.ts';
@@ -26,6 +27,13 @@ export async function queryCql(socket: Socket, query: Query): Promise<QueryResul
   refuseCqlState(kind);
   if (!query.write && !READING_KINDS.has(kind)) throw readOnlyError();
   return await new PageConnection('', 0, { socket, user: '', password: '' }).page(text, rowLimit(query), query.page);
+}
+
+/** The door tells every user of all tables, since drivers need the whole schema. */
+export function readableTables(result: QueryResult, access: AccessControl, user: string): QueryResult {
+  if (!('rows' in result) || !access.isRequired) return result;
+  const rows = result.rows.filter(([keyspace, table]) => access.isAllowed(user, 'SELECT', `data/${keyspace}/${table}`));
+  return { ...result, rows };
 }
 
 class PageConnection extends FrameConnection {

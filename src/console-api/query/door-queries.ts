@@ -8,7 +8,7 @@ import { ConnectionLost } from '../../clients/connection-lost.ts';
 import { TooManyElements } from '../../clients/redis/resp-connection.ts';
 import { localSockets, ReplyTooLarge } from '../../doors/common/local-socket.ts';
 import type { ConsoleNode } from '../console-node.ts';
-import { queryCql } from './cql-query.ts';
+import { queryCql, readableTables } from './cql-query.ts';
 import {
   LONG_REPLY_BYTES_MAX,
   LONG_REPLY_ELEMENTS_MAX,
@@ -77,7 +77,9 @@ export class DoorQueries {
         const elements_max = bytes_max > REPLY_BYTES_MAX ? LONG_REPLY_ELEMENTS_MAX : Number.POSITIVE_INFINITY;
         return await queryRedis(client, query, (words) => this.#node.onlyReadsRedis(words), elements_max);
       }
-      return await (name === 'cql' ? queryCql(client, query) : querySql(client, query, user, bytes_max));
+      if (name === 'postgres') return await querySql(client, query, user, bytes_max);
+      const result = await queryCql(client, query);
+      return query.onlyReadable ? readableTables(result, this.#node.cluster.access, user) : result;
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
       if (error.cause instanceof TooManyElements) throw tooLargeError(REPLY_BYTES_MAX);

@@ -50,7 +50,7 @@ function bytesOf(field: string, words: readonly string[]): Buffer[] {
   throw new FolkmootError('BAD_REQUEST', `"${field}" is empty, or no list of bytes`, cure);
 }
 
-/** SCAN also names keys that the user may not read. */
+/** The user may lack any of these commands. */
 async function factsOf(connection: RespConnection, key: string): Promise<RedisValue> {
   const commands = [['TYPE'], ['MEMORY', 'USAGE'], ['PTTL']];
   const replies = await Promise.all(commands.map((command) => connection.send(...command, key)));
