@@ -94,14 +94,13 @@ export async function admit(request: IncomingMessage, path: string, policy: Admi
     return entitled({ ...anybody, ...found }, access);
   }
   if (access !== 'login' && (await isLocal(request, access, policy))) return anybody;
-  if (isRequired === null) {
-    throw new FolkmootError(
-      'NOT_READY',
-      'this node does not know the users yet, or cannot confirm them',
-      'It is starting, or reaches no majority. Ask another node, or run the command on its machine, as root or as its user.',
-    );
+  if (isRequired === null) throw usersUnknown();
+  if (isRequired) {
+    const caller = await logIn(request, users, anybody, origin);
+    // The login may have waited for its turn, and the node may have lost its majority meanwhile.
+    if (!withoutQuorum && users.isRequired() === null) throw usersUnknown();
+    return entitled(caller, access);
   }
-  if (isRequired) return entitled(await logIn(request, users, anybody, origin), access);
   if (posture === 'unformed') {
     if (!(await policy.mayForm?.(request))) throw notFounder();
   } else {
@@ -179,6 +178,14 @@ const LOG_IN = 'Give a user of the cluster: --user and --password-file, or curl 
 
 function unauthorized(text: string, cure = LOG_IN): FolkmootError {
   return new FolkmootError('UNAUTHORIZED', text, cure);
+}
+
+function usersUnknown(): FolkmootError {
+  return new FolkmootError(
+    'NOT_READY',
+    'this node does not know the users yet, or cannot confirm them',
+    'It is starting, or reaches no majority. Ask another node, or run the command on its machine, as root or as its user.',
+  );
 }
 
 function noLogin({ isRemote }: Origin): FolkmootError {

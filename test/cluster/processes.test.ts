@@ -233,10 +233,10 @@ describe('three machines with two processes each', () => {
     const guess = (client: Redis, password: string) => client.auth('nobody', password).catch(({ message }) => message);
     await Promise.all(Array.from({ length: 10 }, (_, count) => guess(one, `guess-${count}`)));
     let count = 10;
-    await until('the other process refuses to look at its first guesses', async () => {
+    await until('the other process lets its first guesses wait', async () => {
       await guess(one, `guess-${count++}`);
       await guess(other, `guess-${count++}`);
-      return /node-2\/2.*not looked at/.test(b.logTail(200)) && /node-2 .*not looked at/.test(b.logTail(200));
+      return /node-2\/2.*waits for its turn/.test(b.logTail(200)) && /node-2 .*waits for its turn/.test(b.logTail(200));
     });
     expect(b.logTail(200).match(/a log-in was refused/g)?.length).toBeLessThan(20);
   });

@@ -240,13 +240,16 @@ describe.each<[string, () => GuardedNode, () => Target]>([
   test.each(PORTS)('who guesses at $name is throttled, and no other client of the balancer', async (port) => {
     const balancer = addressIn(balancers);
     const tries = (client: string, password?: string) => isLetIn(port, target(), through(balancer, client, password));
+    const [guesser, other] = [addressIn(FAR.outside), addressIn(FAR.outside)];
+    const hasWaited = (client: string) =>
+      RegExp(`waits for its turn.*${client.replaceAll('.', '\\.')}\\b`).test(at().log);
     // The throttle opens again each second, which a slow machine may hit.
-    await until('the right password is refused', async () => {
-      const client = addressIn(FAR.outside);
-      await Promise.all(Array.from({ length: 12 }, (_, guess) => tries(client, `guess-${guess}`)));
-      return !(await tries(client));
+    let guess = 0;
+    await until('a guess waits for its turn', async () => {
+      await Promise.race(Array.from({ length: 3 }, () => tries(guesser, `guess-${guess++}`).catch(() => false)));
+      return hasWaited(guesser);
     });
-    expect(await tries(addressIn(FAR.outside))).toBe(true);
+    expect([await tries(other), hasWaited(other)]).toEqual([true, false]);
   });
 
   test("a header that claims the node's own machine gets no trust at the admin port", async () => {

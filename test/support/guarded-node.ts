@@ -51,6 +51,10 @@ export class GuardedNode {
     return { ...this.address, ca: this.#ca };
   }
 
+  get log(): string {
+    return this.#command?.stderr ?? '';
+  }
+
   get tlsFolder(): string {
     return join(this.certificates, this.address.host);
   }

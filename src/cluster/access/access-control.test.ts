@@ -1,5 +1,6 @@
 import { createHook } from 'node:async_hooks';
 import { createHmac } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { MemoryCatalog } from '../catalog/memory-catalog.test-support.ts';
@@ -106,14 +107,15 @@ describe('passwords', () => {
       await access.authenticate(user, `guess ${i}`, { address: from });
     expect(await access.authenticate('bert', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'bert' });
     // At once: no more are looked at than one after the other.
-    const results = await Promise.all(Array.from({ length: 60 }, guess('anna', '10.0.0.9')));
-    expect(results.filter((result) => result === 'wrong')).toHaveLength(10);
+    const results = Array.from({ length: 60 }, guess('anna', '10.0.0.9'));
+    expect(await Promise.all(results.slice(0, 10))).toEqual(Array(10).fill('wrong'));
+    expect(await Promise.race([...results.slice(10), setImmediate('all wait')])).toBe('all wait');
     expect(await access.authenticate('bert', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'bert' });
     // Also not when all names are tried; only who has never been there has to wait.
     for (let i = 0; i < 100; i += 1) access.noteFailure(`user ${i}`, '10.0.0.9');
     expect(await access.authenticate('bert', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'bert' });
-    expect(access.mayTry('10.0.0.9', 'carl')).toBe(false);
-    expect(access.mayTry('10.0.0.8', 'carl')).toBe(true);
+    expect(access.throttle.isOpen('carl', '10.0.0.9')).toBe(false);
+    expect(access.throttle.isOpen('carl', '10.0.0.8')).toBe(true);
   });
 
   test('connections of one program that begin at once are all let in', async () => {
@@ -130,19 +132,25 @@ describe('passwords', () => {
     for (let i = 0; i < 99; i += 1) access.noteFailure('anna', '10.0.0.9');
     expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
     access.noteFailure('anna', '10.0.0.9');
-    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toBe('throttled');
-    clock.advance(101);
-    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
+    const login = access.authenticate('anna', 'right', { address: '10.0.0.9' });
+    // That the password is known to be right must not show before its turn.
+    clock.advance(99);
+    expect(await Promise.race([login, setImmediate('waits')])).toBe('waits');
+    clock.advance(2);
+    expect(await login).toMatchObject({ name: 'anna' });
   });
 
   test('who guesses is slowed down, and nobody else', async () => {
     await create(newRole('anna', { login: true, passwords: [await makeVerifier('right')] }));
     for (let i = 0; i < 10; i += 1)
       expect(await access.authenticate('anna', `guess ${i}`, { address: '10.0.0.9' })).toBe('wrong');
-    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toBe('throttled');
+    const login = access.authenticate('anna', 'right', { address: '10.0.0.9' });
     expect(await access.authenticate('anna', 'right', { address: '10.0.0.8' })).toMatchObject({ name: 'anna' });
-    clock.advance(1_001);
-    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
+    clock.advance(999);
+    expect(await Promise.race([login, setImmediate('waits')])).toBe('waits');
+    expect(await access.authenticate('anna', 'long'.repeat(1_000), { address: '10.0.0.9' })).toBe('throttled');
+    clock.advance(2);
+    expect(await login).toMatchObject({ name: 'anna' });
   });
 });
 

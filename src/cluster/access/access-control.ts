@@ -21,6 +21,7 @@ import {
   readSettings,
 } from './access-records.ts';
 import { DecoySecret } from './decoy-secret.ts';
+import type { WaitingLogin } from './login-lines.ts';
 import {
   byCertificateName,
   hasEnded,
@@ -44,7 +45,7 @@ import {
 } from './well-known-logins.ts';
 
 /**
- * `throttled`: too many wrong passwords came from there. `well-known`: it would count only on this machine. In both cases the password
+ * `throttled`: so many wrong passwords came from there that it got no turn. `well-known`: it would count only on this machine. In both cases the password
  * was not compared with the user's.
  */
 export type LoginRefusal = 'wrong' | 'throttled' | 'well-known';
@@ -205,9 +206,17 @@ export class AccessControl {
     if (door !== 'admin') this.audit?.record({ event: 'login', door, user: name, from });
   }
 
-  async #authenticate(name: string, password: string, origin: Origin, door?: AuditDoor): Promise<LoginResult> {
+  /** `hasTurn`: it has waited, and the throttle has room for it now. */
+  async #authenticate(
+    name: string,
+    password: string,
+    origin: Origin,
+    door: AuditDoor | undefined,
+    hasTurn = false,
+  ): Promise<LoginResult> {
     const { address: from } = origin;
-    const objection = objectionTo(this.roles.get(name), origin);
+    const role = this.roles.get(name);
+    const objection = objectionTo(role, origin);
     const guess = this.#guessOf(name, password, from, objection);
     if (this.throttle.isKnownWrong(guess)) {
       this.#warn(name, from, door, 'a log-in was refused, with the same password as before', objection);
@@ -215,10 +224,9 @@ export class AccessControl {
     }
     const running = this.#checks.get(guess);
     if (running !== undefined) return await running;
-    if (!this.throttle.isOpen(name, from)) {
-      this.#warn(name, from, door, 'a log-in was not looked at: too many failed from there');
-      return 'throttled';
-    }
+    if (!hasTurn && !this.throttle.isOpen(name, from))
+      return await this.#authenticateInTurn(name, password, origin, door);
+    if (role !== undefined && this.mayLogIn(role) && this.throttle.isKnownRight(guess)) return role;
     this.throttle.count(name, from);
     const check = this.#check(name, password, objection).finally(() => this.#checks.delete(guess));
     this.#checks.set(guess, check);
@@ -232,6 +240,37 @@ export class AccessControl {
       this.throttle.takeBack(name, from);
     }
     return result;
+  }
+
+  #authenticateInTurn(name: string, password: string, origin: Origin, door?: AuditDoor): Promise<LoginResult> {
+    const { promise, resolve } = Promise.withResolvers<LoginResult>();
+    const done = (hasTurn: boolean): void =>
+      resolve(hasTurn ? this.#authenticate(name, password, origin, door, true) : 'throttled');
+    if (name.length + password.length <= WAITING_LOGIN_LENGTH_MAX)
+      this.waitForTurn({ user: name, address: origin.address, sends: 'password', done }, door);
+    else {
+      this.#warn(name, origin.address, door, THROTTLED_TEXT);
+      done(false);
+    }
+    return promise;
+  }
+
+  /** For a login to which the throttle is not open. Returns what takes it out of the line; null when the line is full, and it is done. */
+  waitForTurn(login: WaitingLogin, door: AuditDoor | undefined): (() => void) | null {
+    const { user, address: from } = login;
+    const done = (hasTurn: boolean): void => {
+      if (!hasTurn) this.#warn(user, from, door, THROTTLED_TEXT);
+      login.done(hasTurn);
+    };
+    const leave = this.throttle.wait({ ...login, done });
+    if (leave === null) done(false);
+    // These lines have an allowance of their own, so that they push no refusal out of the audit log.
+    else if (this.throttle.takeLogLine(`${from} waits`))
+      this.#options.logger.warn(
+        { user: shownName(user), from },
+        'a log-in waits for its turn: too many failed from there',
+      );
+    return leave;
   }
 
   /** After an objection the password is not compared with the user's, so the answer tells nothing about it. */
@@ -287,11 +326,6 @@ export class AccessControl {
       JSON.stringify([this.#guessKey, this.version, name, from, password, objection !== null]),
       'base64',
     );
-  }
-
-  /** For a door that checks passwords itself (SCRAM): whether it may go on now. Asked again before it looks at what the client has sent. */
-  mayTry(from: string, name: string): boolean {
-    return this.throttle.isOpen(name, from);
   }
 
   /** For a door that checks passwords itself: somebody was let in. */
@@ -432,7 +466,10 @@ function auditEntryOf({ name: role, before, after }: AccessExchange): AuditEntry
   return { event: 'role-changed', role, fields };
 }
 
+const THROTTLED_TEXT = 'a log-in was not looked at: too many failed from there';
 const RETRY_MS = 10;
+/** Of name and password together, which stay in memory while they wait. */
+const WAITING_LOGIN_LENGTH_MAX = 2_048;
 const SHOWN_NAME_MAX = 128;
 
 /** For the log: strangers send names of any length. */

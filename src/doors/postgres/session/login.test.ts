@@ -2,7 +2,7 @@
 import { createHmac, pbkdf2Sync } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { silentLogger } from '../../../base/log.ts';
 import { AccessControl } from '../../../cluster/access/access-control.ts';
 import { ACCESS_SECTION, putInitialAccess } from '../../../cluster/access/access-records.ts';
@@ -25,6 +25,7 @@ const NO_SERVERS: PostgresServers = {
   connect: () => expect.unreachable(),
 };
 let catalog: MemoryCatalog;
+let clock: ManualClock;
 let door: PostgresDoor;
 
 beforeEach(async () => {
@@ -32,7 +33,8 @@ beforeEach(async () => {
   const first = superuserAccess('anna', await makeVerifier('right'));
   catalog.serve(ACCESS_SECTION, (_request, records) => putInitialAccess(records, first));
   await catalog.change(ACCESS_SECTION, null);
-  const access = new AccessControl({ catalog, clock: new ManualClock(), logger: silentLogger });
+  clock = new ManualClock();
+  const access = new AccessControl({ catalog, clock, logger: silentLogger });
   door = await startGateway(NO_SERVERS, { access, clients_max: 20 });
 });
 afterEach(() => door.stop());
@@ -44,7 +46,9 @@ async function ask(socket: Socket, bytes: Buffer): Promise<string> {
 }
 
 /** RFC 5802, section 3. */
-async function begin(user: string): Promise<{ salt: string; prove(password: string): Promise<string> }> {
+async function begin(
+  user: string,
+): Promise<{ socket: Socket; salt: string; prove(password: string): Promise<string> }> {
   const socket = connect(door.port, '127.0.0.1').on('error', () => undefined);
   expect(await ask(socket, startup({ user }))).toContain('SCRAM-SHA-256');
   const first = 'n=,r=0123456789abcdef';
@@ -61,7 +65,7 @@ async function begin(user: string): Promise<{ salt: string; prove(password: stri
     const proof = Buffer.from(key.map((byte, at) => byte ^ signature.readUInt8(at))).toString('base64');
     return ask(socket, message(Client.password, Buffer.from(`${last},p=${proof}`)));
   };
-  return { salt, prove };
+  return { socket, salt, prove };
 }
 
 test('a password that was changed during the log-in opens nothing', async () => {
@@ -70,10 +74,29 @@ test('a password that was changed during the log-in opens nothing', async () => 
   expect(await prove('right')).toContain('28P01');
 });
 
-test('guesses that begin at once are counted as those in a row are', async () => {
+test('guesses that begin at once are counted as those in a row are, and the rest wait for their turns', async () => {
+  const wait = vi.spyOn(door.access.throttle, 'wait');
   const logins = await Promise.all(Array.from({ length: 15 }, () => begin('anna')));
-  const answers = await Promise.all(logins.map(({ prove }, index) => prove(`guess ${index}`)));
-  expect(answers.filter((answer) => answer.includes('28P01'))).toHaveLength(10);
+  const answers = logins.map(({ prove }, index) => prove(`guess ${index}`));
+  await expect.poll(() => wait.mock.calls.length).toBe(5);
+  for (let looked = 10; looked < 15; looked += 1) {
+    expect(door.statistics.loginsFailed).toBe(looked);
+    clock.advance(1_000);
+  }
+  for (const answer of answers) expect(await answer).toContain('28P01');
+});
+
+test('a client that hangs up leaves the line, and one that sends on and on is refused', async () => {
+  const wait = vi.spyOn(door.access.throttle, 'wait');
+  for (let count = 0; count < 10; count += 1) door.access.noteFailure('anna', '127.0.0.1');
+  const [leaving, sending] = [await begin('anna'), await begin('anna')];
+  void leaving.prove('right');
+  const answer = sending.prove('right');
+  await expect.poll(() => wait.mock.calls.length).toBe(2);
+  leaving.socket.destroy();
+  sending.socket.write(Buffer.alloc(20_000));
+  expect(await answer).toContain('08P01');
+  await expect.poll(() => clock.planned).toBe(0);
 });
 
 test('a name that nobody has gets the same salt from every node', async () => {

@@ -106,7 +106,7 @@ export class Login {
   readonly #from: string;
   #socket: Socket;
   #received: Buffer = NOTHING;
-  #state: 'packet' | 'upgrading' | 'scram' | 'proof' | 'starting' | 'done' = 'packet';
+  #state: 'packet' | 'upgrading' | 'scram' | 'proof' | 'waiting' | 'starting' | 'done' = 'packet';
   #isSecure: boolean;
   #options: StartupOptions | null = null;
   #minor = 0;
@@ -122,7 +122,9 @@ export class Login {
   /** Where it has applied. */
   #asked: GroupGateway | null = null;
   #welcome: Welcome | null = null;
-  readonly #deadline: Timer;
+  /** Takes it out of the throttle's line. */
+  #stopWaiting: (() => void) | null = null;
+  #deadline: Timer;
 
   constructor(host: LoginContext, kind: PoolKind, socket: Socket) {
     this.#host = host;
@@ -131,8 +133,13 @@ export class Login {
     this.#from = socket.remoteAddress ?? '';
     this.#isSecure = localUserOf(socket) !== undefined;
     host.lobby.enter(this, this.#from);
-    this.#deadline = host.clock.after(host.limits.startup_ms, () => this.#refuse(this.#whyLate()));
+    this.#deadline = this.#newDeadline();
     this.#listen();
+  }
+
+  #newDeadline(): Timer {
+    const { clock, limits } = this.#host;
+    return clock.after(limits.startup_ms, () => this.#refuse(this.#whyLate()));
   }
 
   /** The session that is about to begin; null while nobody has logged in. */
@@ -201,7 +208,9 @@ export class Login {
       this.#upgrade(true);
       return;
     }
-    this.#takeAll();
+    if (this.#state === 'waiting' && this.#received.length > PACKET_BYTES_MAX)
+      this.#refuse(protocolViolation('too much data before the end of authentication'));
+    else this.#takeAll();
   };
 
   #takeAll(): void {
@@ -340,7 +349,6 @@ export class Login {
     const mayReplicate = options.replication === 'logical' && this.#kind === 'primary';
     if (options.replication !== 'none' && !mayReplicate) return replicationRefused();
     if (mayReplicate && this.#host.isStandby) return noReplicationOnStandby();
-    if (!access.mayTry(this.#from, options.user)) return throttled();
     return null;
   }
 
@@ -359,7 +367,28 @@ export class Login {
       }
       return;
     }
-    this.#checkProof(body);
+    this.#checkInTurn(body);
+  }
+
+  #checkInTurn(proof: Buffer): void {
+    const { access } = this.#host;
+    const user = this.#options?.user ?? '';
+    if (access.throttle.isOpen(user, this.#from)) {
+      this.#checkProof(proof);
+      return;
+    }
+    this.#state = 'waiting';
+    // The line has its own limit, and the wait must not use up the time in which a server is found.
+    this.#deadline.cancel();
+    const kept = Buffer.from(proof);
+    const done = (hasTurn: boolean): void => {
+      this.#deadline = this.#newDeadline();
+      // The node may have lost touch with the cluster meanwhile, and with it the present passwords.
+      const failure = hasTurn ? this.#objection(this.#options) : throttled();
+      if (failure === null) this.#checkProof(kept);
+      else this.#refuse(failure);
+    };
+    this.#stopWaiting = access.waitForTurn({ user, address: this.#from, sends: 'proof', done }, 'postgres');
   }
 
   /** Null for a wrong proof; else what the client is told. */
@@ -370,14 +399,10 @@ export class Login {
     return signature === null ? null : [saslFinal(signature), AUTHENTICATION_OK];
   }
 
-  /** The client chooses when it sends this: other guesses may have failed since it began, and the role may have changed. */
+  /** The role may have changed since the exchange began. */
   #checkProof(proof: Buffer): void {
     const { access, statistics } = this.#host;
     const user = this.#options?.user ?? '';
-    if (!access.mayTry(this.#from, user)) {
-      this.#refuse(throttled());
-      return;
-    }
     const answer = this.#answerTo(proof);
     const verifier = this.#verifier;
     if (answer !== null && verifier !== undefined && this.#verifierOf(user)?.storedKey === verifier.storedKey) {
@@ -550,6 +575,7 @@ export class Login {
     if (this.#state === 'done') return;
     this.#state = 'done';
     this.#deadline.cancel();
+    this.#stopWaiting?.();
     if (this.#applicant !== null) this.#asked?.admissions.forget(this.#applicant);
     this.#host.lobby.leave(this);
     this.#host.loginEnded(this);
