@@ -215,10 +215,11 @@ function Users() {
 }
 
 function UserName({ user }: { readonly user: UserRow }) {
-  const { name, superuser, login, hasPassword, memberOf, certificate, networks } = user;
+  const { name, superuser, login, hasPassword, overlapping, memberOf, certificate, networks } = user;
   const facts = [
     superuser ? 'Superuser' : login ? 'User' : 'Role',
     login && !hasPassword && certificate?.withPassword !== false && 'no password',
+    overlapping !== undefined && `${overlapping} passwords overlap`,
     certificate && `needs the certificate "${certificate.name}"${certificate.withPassword ? ' and a password' : ''}`,
     networks && `only from ${networks.join(' or ')}`,
     memberOf.length > 0 && `member of ${memberOf.join(', ')}`,

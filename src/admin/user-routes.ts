@@ -2,8 +2,9 @@
 
 import { FolkmootError } from '../base/errors.ts';
 import { DOORS } from '../cluster/access/role.ts';
-import { makeVerifier, verifierText } from '../cluster/access/scram.ts';
-import { PROOFS, type UserChange } from '../cluster/access/users.ts';
+import { makeVerifier, type Salting, verifierText } from '../cluster/access/scram.ts';
+import { PROOFS, saltingIn, type UserChange } from '../cluster/access/users.ts';
+import type { AdminSource } from './admin-source.ts';
 import type { Route, RouteRequest } from './route.ts';
 
 export const USER_ROUTES: readonly Route[] = [
@@ -19,15 +20,15 @@ export const USER_ROUTES: readonly Route[] = [
     access: 'owner',
     path: '/api/users',
     summary:
-      '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`, or with `"password"`; or with `"certificate": true` for neither; also `passwd`, `remove`, `grant` and `revoke` (`"role"`), `networks` (`"networks"`, a list), `doors` (`"doors"`: `all`, `redis`, `cql` or `postgres`), and `needs` (`"proof"`, `"certificateName"`).',
+      '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`, or with `"password"`; or with `"certificate": true` for neither; also `passwd`, `overlap` (a second `"password"` beside the present one), `end-overlap`, `remove`, `grant` and `revoke` (`"role"`), `networks` (`"networks"`, a list), `doors` (`"doors"`: `all`, `redis`, `cql` or `postgres`), and `needs` (`"proof"`, `"certificateName"`).',
     answer: async (source, request) => {
-      await source.changeUser(await changeIn(request));
+      await source.changeUser(await changeIn(request, source));
       return reply({});
     },
   },
 ];
 
-async function changeIn({ body }: RouteRequest): Promise<UserChange> {
+async function changeIn({ body }: RouteRequest, source: AdminSource): Promise<UserChange> {
   const { do: action, superuser = false } = body;
   const name = textIn(body, 'name');
   switch (action) {
@@ -41,6 +42,8 @@ async function changeIn({ body }: RouteRequest): Promise<UserChange> {
       return { do: action, name, verifier: null, superuser };
     case 'passwd':
       return { do: action, name, verifier: await verifierIn(body) };
+    case 'overlap':
+      return { do: action, name, verifier: await verifierIn(body, saltingIn(source.users(), name)) };
     case 'networks': {
       const { networks } = body;
       if (!Array.isArray(networks) || !networks.every((each) => typeof each === 'string'))
@@ -58,22 +61,23 @@ async function changeIn({ body }: RouteRequest): Promise<UserChange> {
       if (doors === undefined) throw bad('"doors" must be all, redis, cql or postgres');
       return { do: action, name, doors };
     }
+    case 'end-overlap':
     case 'remove':
       return { do: action, name };
     case 'grant':
     case 'revoke':
       return { do: action, name, role: textIn(body, 'role') };
     default:
-      throw bad('"do" must be add, passwd, remove, grant, revoke, networks, doors or needs');
+      throw bad('"do" must be add, passwd, overlap, end-overlap, remove, grant, revoke, networks, doors or needs');
   }
 }
 
 /** A browser cannot make a verifier on a page without TLS. */
-async function verifierIn(body: RouteRequest['body']): Promise<string> {
+async function verifierIn(body: RouteRequest['body'], salting?: Salting): Promise<string> {
   if (body['password'] === undefined) return textIn(body, 'verifier');
   const password = textIn(body, 'password');
   if (password === '') throw bad('the password is empty');
-  return verifierText(await makeVerifier(password));
+  return verifierText(await makeVerifier(password, salting));
 }
 
 function textIn(body: RouteRequest['body'], field: string): string {

@@ -23,7 +23,7 @@ test('an action that does not exist, or lacks a word, is refused before anybody 
   expect(await runCommandLine(['user', 'grant', 'staff'], {}, output)).toBe(2);
   expect(await runCommandLine(['user', 'add', 'anna', 'secret'], {}, output)).toBe(2);
   expect(errors).toEqual([
-    'folkmoot user: folkmoot user does not understand "create anna"\n  It knows list, add, passwd, remove, grant, revoke, doors, networks, needs.\n',
+    'folkmoot user: folkmoot user does not understand "create anna"\n  It knows list, add, passwd, end-overlap, remove, grant, revoke, doors, networks, needs.\n',
     'folkmoot user: folkmoot user does not understand "grant staff"\n  Write folkmoot user grant ROLE NAME.\n',
     'folkmoot user: "secret" is not a kind of user\n  Write folkmoot user add NAME [superuser] [certificate].\n',
   ]);

@@ -3,9 +3,10 @@
 import type { AdminClient } from '../admin/admin-client.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { networkText, parseNetwork } from '../base/networks.ts';
+import { shellLine } from '../base/shell-line.ts';
 import { DOORS } from '../cluster/access/role.ts';
-import { makeVerifier, verifierText } from '../cluster/access/scram.ts';
-import { PROOFS, type UserChange, type UserRow } from '../cluster/access/users.ts';
+import { makeVerifier, type Salting, verifierText } from '../cluster/access/scram.ts';
+import { PROOFS, saltingIn, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { throughNode } from './admin-host.ts';
 import type { CommandContext, CommandGroup } from './command.ts';
 import { left, table } from './table.ts';
@@ -26,7 +27,12 @@ A user that ACL SETUSER has made logs in only at the Redis door, until "doors" s
       summary: 'add a user; asks for the password, unless it is to log in by certificate',
       run: throughNode(add),
     },
-    { syntax: 'passwd <NAME>', summary: 'change a password', run: throughNode(passwd) },
+    {
+      syntax: 'passwd <NAME>',
+      summary: 'change a password; with --overlap the present one stays right too',
+      run: throughNode(passwd),
+    },
+    { syntax: 'end-overlap <NAME>', summary: 'keep only the newest password of a user', run: throughNode(endOverlap) },
     { syntax: 'remove <NAME>', summary: 'remove a user and end its sessions', run: throughNode(remove) },
     {
       syntax: 'grant <ROLE> <NAME>',
@@ -57,19 +63,26 @@ A user that ACL SETUSER has made logs in only at the Redis door, until "doors" s
 };
 
 async function list(client: AdminClient, _words: readonly string[], { options, print }: CommandContext): Promise<void> {
-  const users = (await client.call('GET', '/api/users')) as readonly UserRow[];
+  const users = await usersOf(client);
   if (options.json) print(JSON.stringify(users, undefined, 2));
   else for (const line of userLines(users)) print(line);
 }
 
+async function usersOf(client: AdminClient): Promise<readonly UserRow[]> {
+  return (await client.call('GET', '/api/users')) as readonly UserRow[];
+}
+
 export function userLines(users: readonly UserRow[]): string[] {
-  const rows = users.map(({ name, superuser, login, hasPassword, memberOf, certificate, networks, door }) => {
-    let logsIn = hasPassword ? 'yes' : 'without a password';
-    if (certificate)
-      logsIn = `with the certificate "${certificate.name}"${certificate.withPassword ? ' and a password' : ''}`;
-    if (door) logsIn += `, only at the door ${door}`;
-    return [name, login ? logsIn : 'no', superuser ? 'yes' : '', memberOf.join(', '), networks?.join(', ') ?? ''];
-  });
+  const rows = users.map(
+    ({ name, superuser, login, hasPassword, overlapping, memberOf, certificate, networks, door }) => {
+      let logsIn = hasPassword ? 'yes' : 'without a password';
+      if (certificate)
+        logsIn = `with the certificate "${certificate.name}"${certificate.withPassword ? ' and a password' : ''}`;
+      if (overlapping) logsIn += `, ${overlapping} passwords overlap`;
+      if (door) logsIn += `, only at the door ${door}`;
+      return [name, login ? logsIn : 'no', superuser ? 'yes' : '', memberOf.join(', '), networks?.join(', ') ?? ''];
+    },
+  );
   const columns = [left('name'), left('logs in'), left('superuser'), left('member of'), left('only from')];
   const count = users.some(({ networks }) => networks !== undefined) ? columns.length : -1;
   return table(
@@ -138,9 +151,30 @@ async function setProof(
   print(`${name} logs in with ${proof === 'both' ? 'a certificate and a password' : `a ${proof}`}`);
 }
 
-async function passwd(client: AdminClient, [name = '']: readonly string[], { print }: CommandContext): Promise<void> {
-  await change(client, { do: 'passwd', name, verifier: await newVerifier(name) });
-  print(`${name} has another password`);
+async function passwd(
+  client: AdminClient,
+  [name = '']: readonly string[],
+  { options, print }: CommandContext,
+): Promise<void> {
+  if (!options.overlap) {
+    await change(client, { do: 'passwd', name, verifier: await newVerifier(name) });
+    print(`${name} has another password`);
+    return;
+  }
+  const verifier = await newVerifier(name, saltingIn(await usersOf(client), name));
+  await change(client, { do: 'overlap', name, verifier });
+  print(
+    `${name} has a further password; when all programs use it, run: ${shellLine('folkmoot', 'user', 'end-overlap', name)}`,
+  );
+}
+
+async function endOverlap(
+  client: AdminClient,
+  [name = '']: readonly string[],
+  { print }: CommandContext,
+): Promise<void> {
+  await change(client, { do: 'end-overlap', name });
+  print(`${name} has only its newest password`);
 }
 
 async function remove(client: AdminClient, [name = '']: readonly string[], { print }: CommandContext): Promise<void> {
@@ -159,8 +193,8 @@ async function changeMembership(
 }
 
 /** What leaves this process is not the password. */
-async function newVerifier(name: string): Promise<string> {
-  return verifierText(await makeVerifier(await readNewPassword(name)));
+async function newVerifier(name: string, salting?: Salting): Promise<string> {
+  return verifierText(await makeVerifier(await readNewPassword(name), salting));
 }
 
 async function change(client: AdminClient, request: UserChange & { certificate?: boolean }): Promise<void> {

@@ -21,6 +21,7 @@ import { BackupService } from './backup/backup-service.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { type CatalogParts, makeCatalog } from './catalog/make-catalog.ts';
 import { ClusterClock } from './cluster-clock.ts';
+import { ClusterVersion, versionObstacle } from './cluster-version.ts';
 import type { NodeHealth } from './health/node-health.ts';
 import type { Standing } from './leadership/standing.ts';
 import { isFirstProcess } from './machines.ts';
@@ -162,6 +163,7 @@ export class Cluster implements Router, Tunnels {
       clock: this.clock,
       logger,
       servesEverybody: options.servesEverybody,
+      overlapObstacle: () => versionObstacle(this.view(), ClusterVersion.v0_7, 'Overlapping passwords'),
     });
     const { sizes, balancer, reshaper, sources } = makePlanning(node, rpc, metadata, routing);
     this.sizes = sizes;

@@ -200,6 +200,17 @@ export const COMMAND_OPTIONS = {
     reloadable: false,
     flagOnly: true,
   },
+  overlap: {
+    group: 'Command',
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description:
+      'With `user passwd`: the present password stays right beside the new one at all doors, until `user end-overlap`.',
+    commands: ['user'],
+    reloadable: false,
+    flagOnly: true,
+  },
   force: {
     group: 'Command',
     type: 'boolean',

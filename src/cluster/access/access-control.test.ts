@@ -30,7 +30,7 @@ describe('passwords', () => {
     const nonce = 'rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0';
     const server = `r=${nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`;
     const exchange = `n=user,r=rOprNGfwEbeRWgbNEkqO,${server},c=biws,r=${nonce}`;
-    const verifier = await makeVerifier('pencil', Buffer.from('W22ZaJ0SNY7soEsUEjb6gQ==', 'base64'));
+    const verifier = await makeVerifier('pencil', { salt: 'W22ZaJ0SNY7soEsUEjb6gQ==', iterations: 4_096 });
     const signature = createHmac('sha256', Buffer.from(verifier.serverKey, 'base64')).update(exchange).digest('base64');
     expect(signature).toBe('6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=');
     expect(parseVerifier(verifierText(verifier))).toEqual(verifier);

@@ -31,6 +31,7 @@ import {
   objectionTo,
 } from './login-rules.ts';
 import { LoginThrottle } from './login-throttle.ts';
+import { endedPasswords } from './overlap.ts';
 import { isHashed } from './password-hashes.ts';
 import { type Permission, type Resource, type Role, resourceChain, roleResource } from './role.ts';
 import { withConsequences } from './role-invariants.ts';
@@ -60,6 +61,8 @@ export interface AccessOptions {
   readonly logger: Logger;
   /** The node has `--auth=off`: other machines need no login, and may use a well-known one. */
   readonly servesEverybody?: boolean | undefined;
+  /** Why passwords cannot overlap at all doors yet; null when they can, as when this is left out. */
+  readonly overlapObstacle?: () => string | null;
 }
 
 export class AccessControl {
@@ -72,6 +75,7 @@ export class AccessControl {
   audit: Audit | null = null;
   readonly #options: AccessOptions;
   #roles: ReadonlyMap<string, Role> = new Map();
+  #endedPasswords: ReadonlyMap<string, readonly ScramVerifier[]> = new Map();
   #byCertificateName: ReadonlyMap<string, Role> | undefined;
   readonly #listeners = new Set<() => void>();
   #isRequired = false;
@@ -133,6 +137,16 @@ export class AccessControl {
   get roles(): ReadonlyMap<string, Role> {
     this.#refresh();
     return this.#roles;
+  }
+
+  get overlapObstacle(): string | null {
+    return this.#options.overlapObstacle?.() ?? null;
+  }
+
+  /** See `endedPasswords`. */
+  endedPasswordsOf(name: string): readonly ScramVerifier[] {
+    this.#refresh();
+    return this.#endedPasswords.get(name) ?? [];
   }
 
   /** Calls `listener` after every change of roles on this node, or of the certificates that it trusts. Returns what ends that. */
@@ -340,6 +354,11 @@ export class AccessControl {
     if (!isLogged) this.#warn(name, from, door, 'a log-in was refused');
   }
 
+  /** For a door that checks passwords itself: somebody was refused for one of `endedPasswordsOf`, which is no guess. */
+  noteEndedPassword(name: string, from: string, door: AuditDoor): void {
+    this.#warn(name, from, door, 'a log-in was refused, with a password that has ended');
+  }
+
   /** The role itself and all that it is a member of, directly or not. Empty when there is no such role. */
   rolesOf(name: string): Set<string> {
     const found = new Set<string>();
@@ -441,7 +460,9 @@ export class AccessControl {
     // A replica that is rebuilt begins with no records, which would read as a cluster that asks nobody.
     if (version <= this.#version) return;
     this.#version = version;
-    this.#roles = readRoles(records);
+    const roles = readRoles(records);
+    this.#endedPasswords = endedPasswords(this.#endedPasswords, this.#roles, roles);
+    this.#roles = roles;
     this.#byCertificateName = undefined;
     this.#openness = undefined;
     this.#isRequired = readSettings(records).authentication;

@@ -47,7 +47,7 @@ export interface Role {
   readonly id?: string;
   readonly superuser: boolean;
   readonly login: boolean;
-  /** Any of them opens the doors; the newest is last and is the one that PostgreSQL clients use. */
+  /** The newest is last. Any of them opens the doors, but that of PostgreSQL only if it shares the newest one's salt (overlap.ts). */
   readonly passwords: readonly ScramVerifier[];
   /** Left out where there are none, as in roles of earlier versions. */
   readonly passwordHashes?: PasswordHashes;

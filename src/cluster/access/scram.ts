@@ -17,14 +17,21 @@ export interface ScramVerifier {
   readonly md5?: Md5Password;
 }
 
+/** What a client is told before it proves a password, so it is no secret. */
+export type Salting = Pick<ScramVerifier, 'salt' | 'iterations'>;
+
 /** PostgreSQL's default, and what RFC 7677 asks for at least. About a millisecond of a thread of the pool. */
 export const SCRAM_ITERATIONS = 4_096;
 const SALT_BYTES = 16;
 const KEY_BYTES = 32;
 
-/** `salt`: 16 random bytes unless given. */
-export async function makeVerifier(password: string, salt: Buffer = randomBytes(SALT_BYTES)): Promise<ScramVerifier> {
-  return verifierOf(await saltedPassword(saslprep(password), salt, SCRAM_ITERATIONS), salt, SCRAM_ITERATIONS);
+/** With a new salt, unless it is to overlap another password (overlap.ts). */
+export async function makeVerifier(password: string, salting?: Salting): Promise<ScramVerifier> {
+  const salt = salting === undefined ? randomBytes(SALT_BYTES) : Buffer.from(salting.salt, 'base64');
+  const iterations = salting?.iterations ?? SCRAM_ITERATIONS;
+  const verifier = verifierOf(await saltedPassword(saslprep(password), salt, iterations), salt, iterations);
+  // Salts are compared as text, and base64 has several spellings for the same bytes.
+  return { ...verifier, salt: salting?.salt ?? verifier.salt };
 }
 
 export function md5Verifier(md5: Md5Password): ScramVerifier {

@@ -5,7 +5,7 @@
  *   base64url(name) . end, in Unix milliseconds . HMAC
  *
  * The HMAC also covers the cluster's id and the role's id and passwords, so a token ends when the password changes or the role is
- * made anew.
+ * made anew. It outlasts the beginning of an overlap, but not its end: it does not say which of two passwords has earned it.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { AccessControl } from './access-control.ts';
@@ -34,7 +34,10 @@ export function roleOfToken(signer: Signer, access: AccessControl, token: string
   const end_ms = Number(end);
   if (given === '' || role === undefined || !access.mayLogIn(role)) return null;
   if (end_ms <= now_ms || end_ms > now_ms + SESSION_MS + SKEW_MS) return null;
-  return timingSafeEqual(Buffer.from(given), Buffer.from(signature(signer, role, end_ms))) ? role : null;
+  const isSigned = (passwords: Role['passwords']): boolean =>
+    timingSafeEqual(Buffer.from(given), Buffer.from(signature(signer, { ...role, passwords }, end_ms)));
+  const { passwords } = role;
+  return isSigned(passwords) || (passwords.length > 1 && isSigned(passwords.slice(0, -1))) ? role : null;
 }
 
 function signature({ clusterId, secret }: Signer, role: Role, end_ms: number): string {

@@ -19,9 +19,10 @@ test('users are added, get another password, become members, and are removed wit
   await changeUser(access, { do: 'passwd', name: 'anna', verifier: verifierText(await makeVerifier('two')) });
   expect(await access.authenticate('anna', 'one', { address: 'here' })).toBe('wrong');
   await changeUser(access, { do: 'grant', name: 'anna', role: 'staff' });
+  const salting = { salt: expect.any(String), iterations: 4_096 };
   expect(listUsers(access)).toEqual([
-    { name: 'anna', superuser: false, login: true, hasPassword: true, memberOf: ['staff'] },
-    { name: 'staff', superuser: false, login: true, hasPassword: true, memberOf: [] },
+    { name: 'anna', superuser: false, login: true, hasPassword: true, salting, memberOf: ['staff'] },
+    { name: 'staff', superuser: false, login: true, hasPassword: true, salting, memberOf: [] },
   ]);
   await changeUser(access, { do: 'remove', name: 'staff' });
   expect(listUsers(access)).toMatchObject([{ name: 'anna', memberOf: [] }]);

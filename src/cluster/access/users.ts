@@ -4,9 +4,10 @@ import { FolkmootError } from '../../base/errors.ts';
 import { networkText, parseNetwork } from '../../base/networks.ts';
 import type { AccessControl, RoleEdit } from './access-control.ts';
 import { byCertificateName } from './login-rules.ts';
-import { withPasswords } from './password-hashes.ts';
+import { saltingOf, withOverlap, withoutOverlap } from './overlap.ts';
+import { hashesOf, withPasswords } from './password-hashes.ts';
 import { type DoorName, newRole, type Role } from './role.ts';
-import { parseVerifier } from './scram.ts';
+import { parseVerifier, type Salting } from './scram.ts';
 
 export const PROOFS = ['password', 'certificate', 'both'] as const;
 export type Proof = (typeof PROOFS)[number];
@@ -27,8 +28,9 @@ export type UserChange =
       readonly certificateName?: string | undefined;
     }
   | { readonly do: 'doors'; readonly name: string; readonly doors: DoorName | 'all' }
-  | { readonly do: 'passwd'; readonly name: string; readonly verifier: string }
-  | { readonly do: 'remove'; readonly name: string }
+  /** `overlap` is no field of `passwd`, since a node of 0.6 would skip that and replace the password. */
+  | { readonly do: 'passwd' | 'overlap'; readonly name: string; readonly verifier: string }
+  | { readonly do: 'end-overlap' | 'remove'; readonly name: string }
   | { readonly do: 'grant' | 'revoke'; readonly name: string; readonly role: string };
 
 export interface UserRow {
@@ -36,6 +38,10 @@ export interface UserRow {
   readonly superuser: boolean;
   readonly login: boolean;
   readonly hasPassword: boolean;
+  /** What a password has to share to overlap the present one; left out where there is none to share it with. */
+  readonly salting?: Salting;
+  /** How many passwords are right at the same time; left out unless there are several. */
+  readonly overlapping?: number;
   readonly memberOf: readonly string[];
   /** Each is left out where there is no such rule. */
   readonly networks?: Role['networks'];
@@ -45,11 +51,19 @@ export interface UserRow {
 
 export function listUsers(access: AccessControl): UserRow[] {
   return [...access.roles.values()]
-    .map(({ name, superuser, login, passwords, memberOf, networks, certificate, door }) => {
+    .map((role) => {
+      const { name, superuser, login, passwords, memberOf, networks, certificate, door } = role;
+      const salting = saltingOf(role);
+      const count = passwords.length + hashesOf(role).length;
+      const overlap = { ...(salting && { salting }), ...(count > 1 && { overlapping: count }) };
       const rules = { ...(networks && { networks }), ...(certificate && { certificate }), ...(door && { door }) };
-      return { name, superuser, login, hasPassword: passwords.length > 0, memberOf, ...rules };
+      return { name, superuser, login, hasPassword: passwords.length > 0, ...overlap, memberOf, ...rules };
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+export function saltingIn(users: readonly UserRow[], name: string): Salting | undefined {
+  return users.find((user) => user.name === name)?.salting;
 }
 
 /** Resolves when every live node knows of it. Rejects with what cannot be. */
@@ -107,6 +121,18 @@ function editOf(change: UserChange, access: AccessControl): RoleEdit {
       return (roles) => {
         const before = find(roles, change.name);
         return [{ name: change.name, before, after: withPasswords(before, [verifierOf(change.verifier)], []) }];
+      };
+    case 'overlap':
+      return (roles) => {
+        const obstacle = access.overlapObstacle;
+        if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Nothing was changed.');
+        const before = find(roles, change.name);
+        return [{ name: change.name, before, after: withOverlap(before, verifierOf(change.verifier)) }];
+      };
+    case 'end-overlap':
+      return (roles) => {
+        const before = find(roles, change.name);
+        return [{ name: change.name, before, after: withoutOverlap(before) }];
       };
     case 'remove':
       return (roles) => [{ name: change.name, before: find(roles, change.name), after: null }];

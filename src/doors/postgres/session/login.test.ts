@@ -57,7 +57,10 @@ async function begin(
   const [nonce, salt = ''] = challenge.split(',').map((field) => field.slice(2));
   const prove = async (password: string): Promise<string> => {
     const saltBytes = Buffer.from(salt, 'base64');
-    const storedKey = Buffer.from((await makeVerifier(password, saltBytes)).storedKey, 'base64');
+    const storedKey = Buffer.from(
+      (await makeVerifier(password, { salt, iterations: SCRAM_ITERATIONS })).storedKey,
+      'base64',
+    );
     const salted = pbkdf2Sync(password, saltBytes, SCRAM_ITERATIONS, 32, 'sha256');
     const last = `c=biws,r=${nonce}`;
     const signature = createHmac('sha256', storedKey).update(`${first},${challenge},${last}`).digest();
@@ -72,6 +75,18 @@ test('a password that was changed during the log-in opens nothing', async () => 
   const { prove } = await begin('anna');
   await changeUser(door.access, { do: 'passwd', name: 'anna', verifier: verifierText(await makeVerifier('new')) });
   expect(await prove('right')).toContain('28P01');
+});
+
+test('a password whose overlap has ended opens nothing, and is no guess', async () => {
+  const { access } = door;
+  const begun = await begin('anna');
+  const verifier = verifierText(await makeVerifier('new', access.roles.get('anna')?.passwords[0]));
+  await changeUser(access, { do: 'overlap', name: 'anna', verifier });
+  await changeUser(access, { do: 'end-overlap', name: 'anna' });
+  expect(await begun.prove('right')).toContain('28P01');
+  // The clock stands still, so the eleventh guess would wait for ever.
+  for (let count = 0; count < 15; count += 1) expect(await (await begin('anna')).prove('right')).toContain('28P01');
+  expect(access.throttle.isOpen('anna', '127.0.0.1')).toBe(true);
 });
 
 test('guesses that begin at once are counted as those in a row are, and the rest wait for their turns', async () => {

@@ -14,6 +14,7 @@ import { type Origin, originOf } from '../../../base/client-origin.ts';
 import type { Timer } from '../../../base/clock.ts';
 import { needsOnlyCertificate, objectionTo, type Login as UserLogin } from '../../../cluster/access/login-rules.ts';
 import { isMd5Answer } from '../../../cluster/access/md5-password.ts';
+import { scramPasswordsOf, sharesSalt } from '../../../cluster/access/overlap.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { SCRAM_ITERATIONS, type ScramVerifier } from '../../../cluster/access/scram.ts';
 import { isWellKnownVerifier } from '../../../cluster/access/well-known-logins.ts';
@@ -112,7 +113,7 @@ export class Login {
   #minor = 0;
   #exchange: ScramExchange | null = null;
   #md5Salt: Buffer = NOTHING;
-  /** What the exchange goes by; undefined where that is a decoy. */
+  /** What the exchange has begun with: the newest password, or a decoy. */
   #verifier: ScramVerifier | undefined;
   /** A rule forbids this login, which goes on like that of an unknown user. */
   #isObjected = false;
@@ -315,26 +316,26 @@ export class Login {
       this.#begin([AUTHENTICATION_OK]);
       return;
     }
-    this.#verifier = this.#verifierOf(options.user);
-    if (this.#verifier?.md5 !== undefined) {
+    this.#verifier =
+      this.#passwordsOf(options.user).at(-1) ??
+      decoyVerifier(access.decoySecret.bytes(), options.user, SCRAM_ITERATIONS);
+    if (this.#verifier.md5 !== undefined) {
       this.#md5Salt = randomBytes(MD5_SALT_BYTES);
       this.#state = 'proof';
       this.#socket.write(authenticationMd5(this.#md5Salt));
       return;
     }
-    this.#exchange = new ScramExchange(
-      this.#verifier ?? decoyVerifier(access.decoySecret.bytes(), options.user, SCRAM_ITERATIONS),
-    );
+    this.#exchange = new ScramExchange(this.#verifier);
     this.#state = 'scram';
     this.#socket.write(AUTHENTICATION_SCRAM);
   }
 
-  /** Undefined for who may not log in now, or from here. */
-  #verifierOf(user: string): ScramVerifier | undefined {
+  /** None for who may not log in now, or from here. */
+  #passwordsOf(user: string): readonly ScramVerifier[] {
     const { access } = this.#host;
     const role = access.roles.get(user);
     const mayLogIn = role !== undefined && access.mayLogIn(role) && objectionTo(role, this.#origin) === null;
-    return mayLogIn ? role.passwords.at(-1) : undefined;
+    return mayLogIn ? scramPasswordsOf(role) : [];
   }
 
   #objection(options: StartupOptions | null): Failure | null {
@@ -391,11 +392,12 @@ export class Login {
     this.#stopWaiting = access.waitForTurn({ user, address: this.#from, sends: 'proof', done }, 'postgres');
   }
 
-  /** Null for a wrong proof; else what the client is told. */
-  #answerTo(proof: Buffer): Buffer[] | null {
-    const md5 = this.#verifier?.md5;
+  /** Null unless the proof is of that password; else what the client is told. */
+  #answerTo(proof: Buffer, verifier: ScramVerifier): Buffer[] | null {
+    if (this.#verifier === undefined || !sharesSalt(verifier, this.#verifier)) return null;
+    const { md5 } = verifier;
     if (md5 !== undefined) return isMd5Answer(md5, this.#md5Salt, proof) ? [AUTHENTICATION_OK] : null;
-    const signature = this.#exchange?.finish(proof.toString('utf8')) ?? null;
+    const signature = this.#exchange?.finish(proof.toString('utf8'), verifier) ?? null;
     return signature === null ? null : [saslFinal(signature), AUTHENTICATION_OK];
   }
 
@@ -403,9 +405,10 @@ export class Login {
   #checkProof(proof: Buffer): void {
     const { access, statistics } = this.#host;
     const user = this.#options?.user ?? '';
-    const answer = this.#answerTo(proof);
-    const verifier = this.#verifier;
-    if (answer !== null && verifier !== undefined && this.#verifierOf(user)?.storedKey === verifier.storedKey) {
+    const passwords = this.#passwordsOf(user);
+    for (const verifier of passwords) {
+      const answer = this.#answerTo(proof, verifier);
+      if (answer === null) continue;
       if (access.needsRealLogin(this.#origin) && isWellKnownVerifier(user, verifier)) {
         statistics.loginsFailed += 1;
         this.#refuse(otherMachineRefused(access.refuseWellKnown(user, this.#origin)));
@@ -415,9 +418,14 @@ export class Login {
       this.#begin(answer);
       return;
     }
+    // A name that nobody has must not be told by the time that the answer takes.
+    if (passwords.length === 0 && this.#verifier !== undefined) this.#answerTo(proof, this.#verifier);
     statistics.loginsFailed += 1;
     statistics.monitor.failed('denied');
-    access.noteFailure(user, this.#from, 'postgres', this.#isObjected);
+    const ended = passwords.length === 0 ? [] : access.endedPasswordsOf(user);
+    if (ended.some((verifier) => this.#answerTo(proof, verifier) !== null))
+      access.noteEndedPassword(user, this.#from, 'postgres');
+    else access.noteFailure(user, this.#from, 'postgres', this.#isObjected);
     this.#refuse(passwordFailed(user));
   }
 

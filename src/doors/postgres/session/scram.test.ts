@@ -4,7 +4,8 @@ import { decoyVerifier, ScramExchange } from './scram.ts';
 
 describe('the server\u2019s side of SCRAM', () => {
   test('refuses what is none of its messages, and proofs for another nonce', async () => {
-    const exchange = new ScramExchange(await makeVerifier('right'));
+    const verifier = await makeVerifier('right');
+    const exchange = new ScramExchange(verifier);
     for (const first of [
       '',
       'n,,',
@@ -23,7 +24,7 @@ describe('the server\u2019s side of SCRAM', () => {
       `c=biws,${answer.split(',')[0]},p=AAAA`,
       `c=eSws,${answer.split(',')[0]},p=${'A'.repeat(43)}=`,
     ]) {
-      expect(exchange.finish(last), last).toBeNull();
+      expect(exchange.finish(last, verifier), last).toBeNull();
     }
   });
 

@@ -1,7 +1,9 @@
 /** What the rules of ACL SETUSER do to the passwords of a role. */
-import { hashesOf, withPasswords } from '../../../cluster/access/password-hashes.ts';
+import { saltingOf, scramPasswordsOf } from '../../../cluster/access/overlap.ts';
+import { hashesOf, hashOfPassword, withPasswords } from '../../../cluster/access/password-hashes.ts';
 import type { Role } from '../../../cluster/access/role.ts';
-import type { ScramVerifier } from '../../../cluster/access/scram.ts';
+import { isPasswordOf, makeVerifier, type ScramVerifier } from '../../../cluster/access/scram.ts';
+import { replyError } from '../protocol/errors.ts';
 import { AclRuleError, type AclStep, type AclUser, NEW_USER } from './rules.ts';
 
 type PasswordStep = Exclude<AclStep, { type: 'edit' }>;
@@ -24,6 +26,46 @@ const VERIFIER_MARK = '5a17ed005a17ed00';
 /** What stands for the password in ACL LIST. */
 export function shownHash({ storedKey }: ScramVerifier): string {
   return VERIFIER_MARK + Buffer.from(storedKey, 'base64').toString('hex').slice(VERIFIER_MARK.length);
+}
+
+/** By password. `mayOverlap`: one that is added takes the salt of those that it joins, so that the PostgreSQL door takes them all. */
+export async function givenPasswords(
+  steps: readonly AclStep[],
+  role: Role | undefined,
+  mayOverlap: boolean,
+): Promise<Map<string, GivenPassword>> {
+  const sameOf = new Map<string, string[]>();
+  for (const step of steps) {
+    if (!('password' in step) || sameOf.has(step.password)) continue;
+    const same: string[] = [];
+    for (const known of role?.passwords ?? []) if (await isPasswordOf(known, step.password)) same.push(known.storedKey);
+    sameOf.set(step.password, same);
+  }
+  // Tools write `resetpass >old >new`. With another salt, the SQL logins that are under way would fail.
+  const isReplaced =
+    steps.some(({ type }) => type === 'clearPasswords' || type === 'reset') &&
+    sameOf.values().every((same) => same.length === 0);
+  let salting = role === undefined || isReplaced ? undefined : saltingOf(role);
+  const given = new Map<string, GivenPassword>();
+  for (const [password, same] of sameOf) {
+    const verifier = await makeVerifier(password, mayOverlap ? salting : undefined);
+    salting ??= verifier;
+    given.set(password, { verifier, same: [...same, verifier.storedKey], sha256: hashOfPassword(password) });
+  }
+  return given;
+}
+
+/** Throws a ReplyError where a new password would end one at the PostgreSQL door that stays right at the others. */
+export function checkOverlap(before: Role | null, after: Role): void {
+  if (before === null || (after.door ?? 'postgres') !== 'postgres' || saltingOf(before) === undefined) return;
+  const isIn = (verifiers: readonly ScramVerifier[], one: ScramVerifier | undefined): boolean =>
+    verifiers.some(({ storedKey }) => storedKey === one?.storedKey);
+  const present = before.passwords.at(-1);
+  const isEnded = isIn(after.passwords, present) && !isIn(scramPasswordsOf(after), present);
+  if (!isEnded || isIn(before.passwords, after.passwords.at(-1))) return;
+  throw replyError(
+    `ERR a password with a salt of its own cannot overlap that of '${after.name}', because SCRAM offers SQL clients only one salt. Give the password itself (>...), or replace the present one (resetpass)`,
+  );
 }
 
 /** `copyable`: the verifiers that the role may be given by what ACL LIST shows of them. Throws AclRuleError. */
