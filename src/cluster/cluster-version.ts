@@ -34,6 +34,10 @@ import type { ClusterView } from './view.ts';
  *  - Word to a leader that the client of forwarded reads has gone (`RunAsk.gone` and `left`, doors/cql/routing/abandoned-reads.ts).
  *  - The Redis rules `db=`, `resetdbs` and `+select|N`, which a node of 0.6 would skip, and the database in the reports of changed keys
  *    (doors/redis/pubsub/kinds.ts), by which it would miss the reads of scripts.
+ *  - Passwords that overlap, of which the SQL door of 0.6 would take only the newest.
+ *  - The limits of single Redis databases, which an evictor of 0.6 would ignore, and the settings that were those of one node
+ *    (doors/redis/server/setting-names.ts). HOTKEYS for all nodes.
+ *  - The trial of a logged batch's parts (doors/cql/rows/large-collections.ts), which a leader of 0.6 would refuse.
  *  - Copysets (placement/copysets.ts), which a metadata leader of 0.6 would neither follow nor keep up to date.
  *  - `user doors` for one door, which a node of 0.6 would not enforce. ACL SETUSER stores `Role.door` also at version 6, since 0.6 keeps
  *    the field, and a user without it would keep all doors for good.

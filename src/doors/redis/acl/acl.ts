@@ -6,9 +6,8 @@ import type { Origin } from '../../../base/client-origin.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { DEFAULT_REDIS_USER } from '../../../cluster/access/first-users.ts';
 import { objectionTo } from '../../../cluster/access/login-rules.ts';
-import { hashesOf, hashOfPassword } from '../../../cluster/access/password-hashes.ts';
+import { hashesOf } from '../../../cluster/access/password-hashes.ts';
 import { newRole } from '../../../cluster/access/role.ts';
-import { isPasswordOf, makeVerifier } from '../../../cluster/access/scram.ts';
 import { isFirstDefaultUser, WELL_KNOWN_TEXT } from '../../../cluster/access/well-known-logins.ts';
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
@@ -16,7 +15,7 @@ import { ErrorText, replyError } from '../protocol/errors.ts';
 import { ACL_CATEGORIES, aclCategories } from '../table/command-reply.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
 import type { AclLog } from './acl-log.ts';
-import { changePasswords, type GivenPassword, shownHash, userAfter } from './password-rules.ts';
+import { changePasswords, checkOverlap, givenPasswords, shownHash, userAfter } from './password-rules.ts';
 import { Permissions } from './permissions.ts';
 import {
   AclRuleError,
@@ -174,11 +173,12 @@ export class Acl<Connection> {
   async setUser(by: string, name: string, rules: readonly string[]): Promise<void> {
     this.access.audit?.record({ event: 'statement', door: 'redis', user: by, text: `ACL SETUSER ${name}` });
     const steps = rules.map((rule) => ({ rule, step: inWords(rule, () => parseRule(rule, this.knows)) }));
-    const given = new Map<string, GivenPassword>();
-    for (const { step } of steps) {
-      if (!('password' in step) || given.has(step.password)) continue;
-      given.set(step.password, await this.#givenPassword(name, step.password));
-    }
+    const mayOverlap = this.access.overlapObstacle === null;
+    const given = await givenPasswords(
+      steps.map(({ step }) => step),
+      this.access.roles.get(name),
+      mayOverlap,
+    );
     await this.access.change((roles) => {
       this.#checkMayChange(by, name);
       const before = roles.get(name) ?? null;
@@ -198,6 +198,7 @@ export class Acl<Connection> {
       this.#checkVersion(user);
       // What a superuser may do as such is not written down, or it would outlast being one.
       const isImplied = !user.noPassword && rulesOf(user).join(' ') === implied;
+      if (mayOverlap) checkOverlap(before, role);
       const redis = isImplied ? null : { noPassword: user.noPassword, rules: rulesOf(user) };
       return [{ name, before, after: { ...role, login: user.enabled, redis } }];
     });
@@ -231,15 +232,6 @@ export class Acl<Connection> {
       );
     }
     throw replyError(`NOPERM '${name}' is a superuser of the cluster, whom only superusers may change`);
-  }
-
-  async #givenPassword(name: string, password: string): Promise<GivenPassword> {
-    const same: string[] = [];
-    for (const verifier of this.access.roles.get(name)?.passwords ?? []) {
-      if (await isPasswordOf(verifier, password)) same.push(verifier.storedKey);
-    }
-    const verifier = await makeVerifier(password);
-    return { verifier, same: [...same, verifier.storedKey], sha256: hashOfPassword(password) };
   }
 
   #refresh(): void {

@@ -72,10 +72,6 @@ export class Authentication {
     return permissions !== undefined;
   }
 
-  denialOf(command: Command<ClientConnection>, request: Request): Denial | null {
-    return this.permissions === null ? null : this.permissions.check(command, request);
-  }
-
   /** A script may run on another node, and what it does there is what its user may do. */
   withRights(command: Command<ClientConnection>, request: Request): Request {
     if (this.permissions === null || !(command.isScript || command.spec.checksRights)) return request;
