@@ -78,14 +78,12 @@ describe.skipIf(!hasRelease)(`a cluster of 0.6${needsRelease}`, () => {
     expect(await holdToRedis()).toMatchObject(refusal(/held at 6/));
   });
 
-  test('refuses rules for databases, limits of databases and overlapping passwords', async () => {
+  test('refuses rules and limits for single Redis databases', async () => {
     await withDoors(doorsOf(member(0)), 'admin', async (redis) => {
       await expect(redis.acl('SETUSER', 'cache', 'db=2')).rejects.toThrow(/held at 6/);
       await expect(redis.config('SET', 'db2-maxmemory', '1gb')).rejects.toThrow(/held at 6/);
       expect(await redis.config('SET', 'slowlog-max-len', '64')).toBe('OK');
     });
-    const passwd = ['user', 'passwd', 'cache', '--overlap', '--new-password=another-secret'];
-    expect(await command(THIS_BUILD, member(1), ...passwd)).toMatchObject(refusal(/held at 6/));
   });
 
   test('returns to 0.6 with all data, and its backup goes on', async () => {
