@@ -55,15 +55,9 @@ function rewrite({ door }: ClientConnection): Promise<void> | undefined {
   return door.clusterSettings.rewrite();
 }
 
-/** A transaction cannot wait for the catalog, so there the change takes effect just after it. */
-function waysOf(change: typeof setAll): Pick<CommandSpec, 'answer' | 'start'> {
+function waysOf(change: typeof setAll): Pick<CommandSpec, 'start' | 'startsInTransaction'> {
   return {
-    answer(connection, request, reply): void {
-      change(connection, request)?.catch((error: unknown) =>
-        connection.door.logger.warn({ error }, 'redis: a transaction could not change settings of the cluster'),
-      );
-      reply.ok();
-    },
+    startsInTransaction: 'settings',
     start(connection, request, pending): void {
       const stored = change(connection, request)?.then(() => Constant.ok);
       if (stored === undefined) pending.finishWith(Constant.ok);
@@ -87,6 +81,7 @@ export const config = {
       since: '2.0.0',
       summary: 'Returns the settings whose names match.',
       arity: -3,
+      startsInTransaction: 'settings',
       answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
         const patterns = request.rest(2).map((bytes) => bytes.latin1Slice().toLowerCase());
         const found = connection.door.configuration.get((name) =>

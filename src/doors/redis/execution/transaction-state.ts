@@ -59,6 +59,9 @@ const isRun = ({ command, refusal }: Queued): boolean =>
 /** A script without keys goes wherever the rest goes. */
 const isFree = ({ command, request }: Queued): boolean => command.isScript && !hasKeysIn(command, request);
 
+const isAboutSettings = ({ command, refusal }: Queued): boolean =>
+  command.spec.startsInTransaction === 'settings' && refusal === undefined;
+
 interface Watched {
   readonly database: number;
   readonly slot: number;
@@ -402,7 +405,23 @@ export class TransactionState {
   }
 
   #finish(queue: readonly Queued[], parts: readonly Buffer[], reply: PendingReply): void {
-    this.#startEach(queue, 'after', () => this.#assemble(queue, parts, reply));
+    this.#startEach(queue, 'after', () => {
+      const assemble = (): void => this.#assemble(queue, parts, reply);
+      if (queue.some(isAboutSettings)) void this.#runInTurn(queue.filter(isAboutSettings)).then(assemble);
+      else assemble();
+    });
+  }
+
+  async #runInTurn(entries: readonly Queued[]): Promise<void> {
+    const connection = this.#connection;
+    for (const entry of entries) {
+      const { command, request } = entry;
+      entry.result = await new Promise<Buffer>((resolve) => {
+        const pending = new PendingReply({ replyReady: (reply) => resolve(Buffer.from(replyBytes(reply))) });
+        if (command.kind === CommandKind.later) connection.startInto(command, request, pending);
+        else pending.finishMerged(assembly, connection.resp3, () => connection.answerInto(command, request, assembly));
+      });
+    }
   }
 
   /** The transaction's reply: the tablet's replies in their places, and the rest answered now. */

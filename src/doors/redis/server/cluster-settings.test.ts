@@ -1,4 +1,6 @@
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { CatalogUnavailable } from '../../../cluster/catalog/catalog.ts';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
@@ -27,6 +29,20 @@ test('a setting with an effect reaches all nodes under both of its names, and on
   expect(await valuesOf('lua-time-limit')).toEqual(['9', '9']);
   expect(await valuesOf('hz')).toEqual(['50', '10']);
   expect(await first.line('CONFIG REWRITE')).toBe('OK');
+});
+
+test('a transaction waits until its settings are stored, and reads them in its order', async () => {
+  const change = doors.catalog.change.bind(doors.catalog);
+  vi.spyOn(doors.catalog, 'change').mockImplementation((name, request) => nextTurn().then(() => change(name, request)));
+  const [get, set] = ['CONFIG GET timeout', 'CONFIG SET timeout'];
+  const replies = await first.last(`MULTI|${get}|${set} 300|SET a 1|${get}|${set} 400|${get}|EXEC`);
+  expect(replies).toEqual([['timeout', '0'], 'OK', 'OK', ['timeout', '300'], 'OK', ['timeout', '400']]);
+});
+
+test('a transaction is told that a setting was not stored', async () => {
+  vi.spyOn(doors.catalog, 'change').mockRejectedValue(new CatalogUnavailable('no leader'));
+  const replies = await first.last('MULTI|CONFIG SET db1-maxmemory-policy noeviction|CONFIG SET hz 0|PING|EXEC');
+  expect(replies).toEqual(['-CLUSTERDOWN no leader', expect.stringMatching(/^-ERR CONFIG SET failed/), 'PONG']);
 });
 
 test("a reset brings back the node's option", async () => {

@@ -125,8 +125,11 @@ export interface CommandShape<Connection> {
   readonly run?: (context: CommandContext) => void;
   /** In the place of `start`, inside a script or transaction in a database above 0, which is all on one tablet. */
   readonly runInDatabase?: (context: CommandContext) => void;
-  /** `start` is taken inside a transaction, and is done before or after the part on the tablet. */
-  readonly startsInTransaction?: 'before' | 'after';
+  /**
+   * `start` is taken inside a transaction, and is done before or after the part on the tablet. Those of `settings` come last, each when the
+   * one before it is answered, also if it has only `answer`.
+   */
+  readonly startsInTransaction?: 'before' | 'after' | 'settings';
   // Methods, since a table of commands for one kind of connection has to pass for a table of commands for any.
   answer?(connection: Connection, request: Request, reply: ReplyWriter): void;
   /** Inside a script, on the node that runs it. */
