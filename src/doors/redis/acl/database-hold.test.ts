@@ -122,15 +122,11 @@ test('scripts and functions are held on whichever node they run', async () => {
   }
 });
 
-test('a script does not reach a lost database by a key that is still watched there', async () => {
-  await rig.setUser(`${ALL} db=0,1`);
-  await rig.write(1, 'a');
-  const user = await rig.connect(1);
-  await user.last('WATCH a|SELECT 0');
-  await rig.setUser('db=0');
-  await user.line('MULTI');
-  await user.call('EVAL', "return redis.pcall('get', 'a')", 0);
-  expect(await user.line('EXEC')).toEqual([noDatabase(1)]);
+test('a script does not run in another database by a key that is still watched there', async () => {
+  await rig.root.last('SELECT 1|WATCH a|SELECT 0|MULTI');
+  await rig.root.call('EVAL', "return redis.call('set', 'b', 1)", 0);
+  expect(await rig.root.line('EXEC')).toMatch(/^-CROSSSLOT/);
+  expect(await rig.root.last('SELECT 1|GET b')).toBeNull();
 });
 
 test('the cursor of an aggregation is not read from another database once its own is lost', async () => {

@@ -9,7 +9,7 @@
  * answered by the connection's own node when the rest is done; SCRIPT LOAD is done before it.
  */
 
-import { DATABASE_COUNT, databaseOf, slotOfDatabase } from '../keys/databases.ts';
+import { DATABASE_COUNT, databaseOf, isDatabaseSlot, slotOfDatabase } from '../keys/databases.ts';
 import { Effect } from '../order/command-order.ts';
 import { crossSlotText, ErrorText } from '../protocol/errors.ts';
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
@@ -457,7 +457,12 @@ function transactionSlot(queue: readonly Queued[], watched: readonly Watched[], 
     slot = entry.slot;
   }
   for (const entry of queue) {
-    if (!isRun(entry) || (database === 0 && isFree(entry))) continue;
+    if (!isRun(entry)) continue;
+    if (database === 0 && isFree(entry)) {
+      // It would follow a key that is watched in another database.
+      if (slot !== NO_SLOT && isDatabaseSlot(slot)) return CROSS_SLOT;
+      continue;
+    }
     const { command, request } = entry;
     const its = commonSlot(command, request, database);
     if (slot !== NO_SLOT && its !== slot) return CROSS_SLOT;

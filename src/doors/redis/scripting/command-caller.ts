@@ -216,7 +216,6 @@ export class CommandCaller implements ReplyHolder {
     return `ERR ACL failure in script: No permissions to access ${denial.text}`;
   }
 
-  /** The slot tells the database: after a WATCH in another one, it is not the one that the connection has selected. */
   #check(context: CommandContext, command: Command, request: Request): Denial | ExplainedDenial | null {
     if (this.#permissions === null) return null;
     const { databases } = context.effects.audience;
