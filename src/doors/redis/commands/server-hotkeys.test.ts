@@ -52,6 +52,11 @@ test('it sees the keys of transactions and scripts, and only those of the chosen
   );
 });
 
+test('it sees the keys on which workers wait', async () => {
+  await client.last('RPUSH jobs 1|HOTKEYS START METRICS 1 NET|BLPOP jobs 0|BZPOPMIN marker 0.01');
+  expect(keysOf((await report())['by-net-bytes']).toSorted()).toEqual(['jobs', 'marker']);
+});
+
 test('on the cluster port a node tracks by itself, until its time is up', async () => {
   const [first, second] = [await doors.clustered(1), await doors.clustered(2)];
   await first.line('HOTKEYS START METRICS 1 CPU DURATION 100');

@@ -7,8 +7,9 @@ export function carriedCommands(table: CommandTable, request: Request): Command[
   return carried(table, request).map(([command]) => command);
 }
 
+/** Also those of the command that `@BLOCK` attempts. */
 export function carriedKeys(table: CommandTable, request: Request): Buffer[] {
-  return carried(table, request).flatMap(
+  return carried(table, request.string(0) === '@BLOCK' ? request.tail(4) : request).flatMap(
     ([command, own]) => command.keyIndexes(own)?.map(({ index }) => own.bytes(index)) ?? [],
   );
 }
