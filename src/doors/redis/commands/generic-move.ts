@@ -60,7 +60,7 @@ async function transfer(
   connection: ClientConnection,
   from: Place,
   to: Place,
-  mode: 'MOVE' | 'COPY' | 'REPLACE',
+  mode: 'MOVE' | 'MOVE-IN' | 'COPY' | 'REPLACE',
 ): Promise<[Buffer, Buffer] | undefined> {
   const [stamp, ...content] = (arrayElements(await step(connection, from, '@EXPORT')) ?? []).map(
     bulkPayload,
@@ -73,8 +73,10 @@ async function transfer(
 async function moveKey(connection: ClientConnection, from: Place, to: Place): Promise<Buffer> {
   const remove = async ({ slot, key }: Place, stamp: Buffer): Promise<number | undefined> =>
     integerValue(await askLeader(connection.door, slot, '@RETIRE', key, stamp));
+  const { meter } = connection.door.executor;
+  const mode = meter?.limitOf(from.slot) === meter?.limitOf(to.slot) ? 'MOVE' : 'MOVE-IN';
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-    const stamps = await transfer(connection, from, to, 'MOVE');
+    const stamps = await transfer(connection, from, to, mode);
     if (stamps === undefined) return Constant.zero;
     const removed = await remove(from, stamps[0]);
     if (removed === 1) return Constant.one;
@@ -185,8 +187,8 @@ export const importStep = {
     const { keyspace, slot, request, reply } = context;
     const key = context.key(1);
     const mode = request.string(2);
-    // Under one limit for all databases, a move adds nothing.
-    if (mode !== 'MOVE' || (context.meter?.limits.length ?? 1) > 1) context.requireMemory();
+    // A move adds nothing to its limit. MOVE-IN comes from under another one, which needs cluster version 7.
+    if (mode !== 'MOVE') context.requireMemory();
     const isFree = mode === 'REPLACE' || keyspace.find(slot, key) === undefined;
     if (isFree) writeValue(context, key, gatherDump(request.bytes(4)), context.number(3));
     const value = isFree ? keyspace.findStored(slot, key) : undefined;
@@ -194,7 +196,7 @@ export const importStep = {
       restoreProducers(new RedisStream(context, key, value), request.bytes(5));
     if (value === undefined) reply.null();
     else reply.text(stateOf(context, key, value));
-    context.effects.commandDone(mode === 'MOVE' ? 'move' : 'copy', request);
+    context.effects.commandDone(mode.startsWith('MOVE') ? 'move' : 'copy', request);
   },
 } as const satisfies CommandSpec;
 

@@ -79,6 +79,13 @@ test('only the writers of a full database get OOM, by whichever way they come', 
   );
 });
 
+test('a move within a full limit adds nothing, whatever limits other databases have', async () => {
+  const client = await clientOf(1);
+  await client.last('SET a 1|CONFIG SET maxmemory 1 db5-maxmemory-policy noeviction');
+  expect(await client.line('SET b 1')).toMatch(OOM);
+  expect(await client.line('MOVE a 2')).toBe(1);
+});
+
 test('a limit stays with its number when databases are swapped', async () => {
   const [cache, other] = [await clientOf(2), await clientOf(3)];
   await admin.line(`CONFIG SET db2-maxmemory ${LIMIT} db2-maxmemory-policy allkeys-random`);
