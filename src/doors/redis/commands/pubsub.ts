@@ -175,7 +175,7 @@ function sub(
     flags: ['pubsub', 'loading', 'stale'],
     answer: ({ door, kind, user }, request, reply) =>
       answer({ door, kind, sight: door.acl.sightOf(user) }, request, reply),
-    answerInScript: (door, request, reply, sight) => answer({ door, kind: 'single', sight }, request, reply),
+    answerInScript: (door, request, reply, { sight }) => answer({ door, kind: 'single', sight }, request, reply),
   };
 }
 

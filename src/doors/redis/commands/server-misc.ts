@@ -43,8 +43,8 @@ export const info = {
   tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
   note: 'In a script it counts no keys.',
   startsInTransaction: 'after',
-  answerInScript(door: ClientConnection['door'], request: Request, reply: ReplyWriter): void {
-    reply.verbatim(infoText({ door, kind: 'single', isLoading: false, database: 0 }, sectionsOf(request), []));
+  answerInScript(door, request, reply, { database }): void {
+    reply.verbatim(infoText({ door, kind: 'single', isLoading: false, database }, sectionsOf(request), []));
   },
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     const sections = sectionsOf(request);

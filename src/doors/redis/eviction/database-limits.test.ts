@@ -86,6 +86,12 @@ test('a move within a full limit adds nothing, whatever limits other databases h
   expect(await client.line('MOVE a 2')).toBe(1);
 });
 
+test('INFO in a script tells the limit of its database', async () => {
+  await admin.line(`CONFIG SET db2-maxmemory ${LIMIT} db2-maxmemory-policy allkeys-lru`);
+  const info = await (await clientOf(2)).call('EVAL', "return redis.call('info', 'memory')", 0);
+  expect(info).toMatch(/\nmaxmemory:50000\r.*\nmaxmemory_policy:allkeys-lru\r/s);
+});
+
 test('a limit stays with its number when databases are swapped', async () => {
   const [cache, other] = [await clientOf(2), await clientOf(3)];
   await admin.line(`CONFIG SET db2-maxmemory ${LIMIT} db2-maxmemory-policy allkeys-random`);

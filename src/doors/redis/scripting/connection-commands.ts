@@ -13,11 +13,11 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => void>> = {
   echo: ({ request, reply }) => reply.bulk(request.bytes(1)),
   publish: (context) => publishForScript(context, 'channel'),
   spublish: (context) => publishForScript(context, 'shard'),
-  select: ({ request, reply, slot, effects }) => {
-    if (Number(request.integer(1)) !== effects.audience.databases.numberOf(databaseOf(slot))) {
+  select: (context) => {
+    if (Number(context.request.integer(1)) !== databaseNumber(context)) {
       throw replyError('ERR a script stays in one database: send SELECT before it');
     }
-    reply.ok();
+    context.reply.ok();
   },
   /** It stands still while a script runs. */
   time: ({ now_ms, reply }) => {
@@ -26,6 +26,11 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => void>> = {
     reply.text(String(Math.floor((now_ms % 1_000) * 1_000)));
   },
 };
+
+/** The number by which clients know the script's database. */
+function databaseNumber({ effects, slot }: CommandContext): number {
+  return effects.audience.databases.numberOf(databaseOf(slot));
+}
 
 function publishForScript(context: CommandContext, kind: 'channel' | 'shard'): void {
   publishAtCommit(context, kind);
@@ -47,6 +52,10 @@ export function publishAtCommit(context: CommandContext, kind: 'channel' | 'shar
 export function runForScript({ spec, fullName }: Command, context: CommandContext, door: unknown): boolean {
   const run = COMMANDS[fullName] ?? (isDatabaseSlot(context.slot) ? spec.runInDatabase : undefined);
   if (run !== undefined) run(context);
-  else spec.answerInScript?.(door, context.request, context.reply, context.sight);
+  else
+    spec.answerInScript?.(door, context.request, context.reply, {
+      database: databaseNumber(context),
+      sight: context.sight,
+    });
   return run !== undefined || spec.answerInScript !== undefined;
 }

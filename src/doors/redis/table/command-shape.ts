@@ -137,7 +137,7 @@ export interface CommandShape<Connection> {
     door: Connection extends { door: infer Door } ? Door : unknown,
     request: Request,
     reply: ReplyWriter,
-    sight: Sight | null,
+    script: { readonly database: number; readonly sight: Sight | null },
   ): void;
   start?(connection: Connection, request: Request, pending: PendingReply): void;
   /** For a command with `start` beside `run` or `answer`: whether this request needs `start`. */
