@@ -26,7 +26,7 @@ export const redisCommand: Command = {
       summary: 'remove a stored setting, so that each node uses its option or the default',
       async run({ options, words: [name = ''], print }) {
         await adminClient(options).resetRedisSetting(name);
-        print(`${name} is reset on all nodes`);
+        print(`the cluster no longer stores ${name}`);
         return ExitCode.ok;
       },
     },
