@@ -281,6 +281,29 @@ describe('a collection that does not fit, with indexes and views', { timeout: 12
     expect(line).toMatch(/^error 2200 The collections of a row need more/);
   });
 
+  async function expectInAllScans(expected: readonly string[]): Promise<void> {
+    for (const clauses of ['', 'WHERE k = 1', 'WHERE k = 1 ORDER BY c DESC', HUGE]) {
+      const lines = await client.query(`SELECT c, n FROM t ${clauses}`);
+      expect(lines[0]).not.toMatch(/^error/);
+      expect(rowsOf(lines)).toEqual(expected);
+    }
+  }
+
+  it('a read passes over the elements of a dropped column on its way to one that lives', async () => {
+    await fill();
+    await client.run('ALTER TABLE t ADD later set<int>', `DELETE n FROM t ${HUGE}`, 'ALTER TABLE t DROP m');
+    await expectInAllScans([]);
+    await client.run(`UPDATE t SET later = later + {1} ${HUGE}`);
+    await expectInAllScans(['= 1 | null']);
+  });
+
+  it('a scan that names other columns is answered beside a few long elements', async () => {
+    await client.run('ALTER TABLE t ADD texts map<int, text>', `DELETE n FROM t ${HUGE}`);
+    for (const key of upTo(10))
+      await client.run(`UPDATE t SET texts[${key}] = '${'x'.repeat(LIMIT_BYTES / 20)}' ${HUGE}`);
+    await expectInAllScans(['= 1 | null']);
+  });
+
   it('they are built in pieces', async () => {
     await fill();
     await derive();

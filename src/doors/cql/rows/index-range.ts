@@ -60,7 +60,7 @@ export class IndexRange {
 
   admits(view: RowView): boolean {
     const isWithin = passes(view, this.condition.predicates);
-    this.#saving += isWithin ? -LOOKUP_COST.value : 1 + view.elements.count;
+    this.#saving += isWithin ? -LOOKUP_COST.value : 1 + view.elements.readCount;
     return isWithin;
   }
 

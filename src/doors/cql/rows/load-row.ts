@@ -1,6 +1,6 @@
 /**
  * Reads one row, or a partition's static row, into a view. Of its elements only those that the view looks at, and where nothing
- * else tells that the row is there, those up to the first that lives.
+ * else tells that the row is there, the first that lives.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
@@ -44,8 +44,10 @@ function load(transaction: Transaction, view: RowView, key: ByteKey, row: Stored
   }
   if (view.isThereWith(row, elements)) return true;
   transaction.scan(key + ELEMENT, key + ROW_END, false, (at, bytes) => {
-    add(at, bytes);
-    return !view.isLiveElement(elements.columns[elements.count - 1] as number, bytes);
+    const isLive = view.isLiveElement(columnOfElement(at, key.length), bytes);
+    if (isLive) add(at, bytes);
+    else elements.passedOver += 1;
+    return !isLive;
   });
   return true;
 }

@@ -34,7 +34,7 @@ import { PageWriter } from './page-writer.ts';
 import { passes } from './predicates.ts';
 import { collectionsAmong } from './projection.ts';
 import { isElementValue } from './row-value.ts';
-import { columnOfElement, elementBytes, RowView } from './row-view.ts';
+import { elementBytes, RowView } from './row-view.ts';
 import { WHOLE_PARTITION } from './slices.ts';
 
 /** A page is not made larger than this, but by the row that goes beyond it. */
@@ -256,7 +256,7 @@ class RowReader implements StepReader, NearestReader {
 
   #load(row: ByteKey): boolean {
     const isStored = loadRow(this.#transaction, view, row);
-    this.looked += view.elements.count;
+    this.looked += view.elements.readCount;
     return isStored;
   }
 
@@ -302,26 +302,15 @@ class RowReader implements StepReader, NearestReader {
   }
 
   #isInLongRow(): boolean {
-    const { count, columns } = view.elements;
-    if (!this.#isOpen || count <= WALKED_ELEMENTS_MAX.value) return false;
-    return view.picks.length > 0 || !view.collections.includes(columns[count - 1] as number);
-  }
-
-  /** Of a collection that the read does not look at, one live element is kept: it shows that the partition has something static. */
-  #addStaticElement(key: ByteKey, value: Buffer): void {
-    const at = view.partition.length + 1;
-    const column = columnOfElement(key, at);
-    const { count, columns } = view.staticElements;
-    const isFirst = count === 0 || columns[count - 1] !== column;
-    if (view.collections.includes(column) || (isFirst && view.isLiveElement(column, value)))
-      view.staticElements.add(key, at, value);
+    const { passedOver, readCount } = view.elements;
+    return this.#isOpen && (view.picks.length > 0 ? readCount : passedOver) > WALKED_ELEMENTS_MAX.value;
   }
 
   readonly #onForward = (key: ByteKey, value: Buffer): boolean => {
     this.looked += 1;
     if (isElementValue(value)) {
-      if (this.#isOpen) view.elements.add(key, view.key.length, value);
-      else if (this.#isInStatics) this.#addStaticElement(key, value);
+      if (this.#isOpen) view.addIfNeeded(view.elements, key, view.key.length, value);
+      else if (this.#isInStatics) view.addIfNeeded(view.staticElements, key, view.partition.length + 1, value);
       return !this.#isInLongRow();
     }
     this.#finishRow();
@@ -474,7 +463,7 @@ class RowReader implements StepReader, NearestReader {
     this.#enterPartition(row.slice(0, partitionEnd(this.#read.table, row)), false);
     const isThere = loadRow(this.#transaction, view, row) && view.exists;
     const { elements, statics, staticElements } = view;
-    this.#probed += PROBED_ROW_BYTES + PROBED_BYTES_PER_KEY * (elements.count + staticElements.count);
+    this.#probed += PROBED_ROW_BYTES + PROBED_BYTES_PER_KEY * (elements.readCount + staticElements.readCount);
     this.#probed += view.row.bytes.length + elements.bytes() + statics.bytes.length + staticElements.bytes();
     const isMatch = isThere && this.#isInRanges() && this.#isInSlices() && passes(view, this.#filter);
     return isMatch ? view.value((this.#nearest as NearestRows).column) : null;

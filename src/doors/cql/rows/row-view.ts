@@ -38,6 +38,8 @@ export function elementBytes(key: ByteKey, value?: Buffer): number {
 /** The elements of a row's collections, in the order of keys. */
 export class ElementList {
   count = 0;
+  /** So many more were read, and not kept. */
+  passedOver = 0;
   readonly columns: number[] = [];
   /** Behind the column's number. */
   readonly keys: string[] = [];
@@ -52,6 +54,7 @@ export class ElementList {
   clear(): void {
     if (this.count > KEPT_ELEMENTS_MAX) for (const list of [this.columns, this.keys, this.values]) list.length = 0;
     this.count = 0;
+    this.passedOver = 0;
     this.#gathering?.clear();
   }
 
@@ -63,6 +66,10 @@ export class ElementList {
     this.keys[count] = key.slice(at + 3);
     this.values[count] = value;
     this.count = count + 1;
+  }
+
+  get readCount(): number {
+    return this.count + this.passedOver;
   }
 
   bytes(): number {
@@ -198,6 +205,16 @@ export class RowView {
   /** Whether the stored element of this column makes its row exist. */
   isLiveElement(id: number, value: Buffer): boolean {
     return isLiveElement(this.table, id, value, this.#now_ms);
+  }
+
+  /** For a scan. Of a collection that is not looked at, only the first live element is kept: it shows that the row is there. */
+  addIfNeeded(elements: ElementList, key: ByteKey, at: number, value: Buffer): void {
+    const column = columnOfElement(key, at);
+    const { count, columns } = elements;
+    const isFirst = count === 0 || columns[count - 1] !== column;
+    if (this.collections.includes(column) || (isFirst && this.isLiveElement(column, value)))
+      elements.add(key, at, value);
+    else elements.passedOver += 1;
   }
 
   /** The value in wire format; null also when it has expired. */
