@@ -373,6 +373,16 @@ describe('a collection that does not fit, with indexes and views', { timeout: 12
     await expectAgreement(['1 | 2'], ELEMENTS);
   });
 
+  it.each([200, 5_000])('a logged batch that deletes %i rows without elements takes nothing back', async (count) => {
+    await client.run(`UPDATE t SET n = 1 WHERE k = 1 AND c IN (${upTo(count)})`);
+    // With its lineage a tablet drops what is derived from it, such as the vectors of a search.
+    const endLineage = vi.spyOn(LeaderTransaction.prototype, 'endLineage');
+    const updates = upTo(6).map((k) => `UPDATE t SET n = 5 WHERE k = ${k + 3} AND c = 0;`);
+    await client.run(`BEGIN BATCH ${updates.join(' ')} DELETE FROM t WHERE k = 1; APPLY BATCH`);
+    expect(await rows('SELECT n FROM t')).toEqual(updates.map(() => '= 5'));
+    expect(endLineage).not.toHaveBeenCalled();
+  });
+
   it('the background finishes a deletion that spares every other element', async () => {
     await derive();
     await fill((write) => `USING TIMESTAMP ${write % 2 === 0 ? 1 : 3}`);

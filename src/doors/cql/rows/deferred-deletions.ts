@@ -25,7 +25,7 @@ import { TransactionWrapper } from './transaction-wrapper.ts';
 import { STAMP_MAX } from './write-rules.ts';
 
 /** Keys that all deletions of one command visit themselves. */
-const KEYS_AT_ONCE = threshold('cql.delete.keysAtOnce', 4_096);
+export const KEYS_AT_ONCE = threshold('cql.delete.keysAtOnce', 4_096);
 const END_OF_KEYS = '\xff';
 
 const row = new StoredRow();
