@@ -254,7 +254,7 @@ export function setPostgres(initialName = '', initialValue = '', group = 1): Act
         });
         return afterRestart.length === 0
           ? `${name} is changed.`
-          : `${afterRestart.join(', ')} will change when the nodes are restarted.`;
+          : `${afterRestart.join(', ')} will change when you run folkmoot pg restart.`;
       },
     },
   };

@@ -10,6 +10,7 @@ import { changeSetting, type DoorSetting, loadSettings } from '../door-settings.
 import { counted, moment, NOTHING, size } from '../format.ts';
 import { useLoaded } from '../hooks.ts';
 import { ActionButton, Badge, Card, isRefusal, Loading, NodeLink, Problem, Refusal } from '../parts/basics.tsx';
+import { PendingSettings } from '../parts/pending-settings.tsx';
 import { Table } from '../parts/table.tsx';
 import { lacksRedisRight } from './data/queries.ts';
 
@@ -127,6 +128,7 @@ function Postgres({
         {primary === 0 ? 'There is no primary.' : `The primary is ${nameOf(live, primary)}.`}{' '}
         {rows.length === 0 && 'No setting has been changed.'}
       </p>
+      <PendingSettings servers={servers} />
       {rows.length > 0 && (
         <Table
           label="Settings of PostgreSQL"

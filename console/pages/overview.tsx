@@ -18,6 +18,7 @@ import { capitalised, counted, DOOR_TITLES, duration, NOTHING, number, percent, 
 import { useLoaded } from '../hooks.ts';
 import { Badge, Card, Empty, Figures, Missing, NodeLink } from '../parts/basics.tsx';
 import { Sparkline } from '../parts/chart.tsx';
+import { PendingSettings } from '../parts/pending-settings.tsx';
 import { numberColumn, Table, textColumn } from '../parts/table.tsx';
 import { TabletMap } from '../parts/tablet-map.tsx';
 
@@ -250,6 +251,7 @@ function Postgres({ postgres }: { readonly postgres: PostgresGroupStatus }) {
       {readersWanted > 0 && <p>{`Readers: ${readers} of ${readersWanted}`}</p>}
       {lostSlots.length > 0 && <p>Slots lost with a primary: {lostSlots.map(({ name }) => name).join(', ')}</p>}
       {isLeaving && <p>{`${move.database} is moving to group ${move.to}: ${move.phase}`}</p>}
+      <PendingSettings servers={servers} />
       <Table
         label="Servers of PostgreSQL"
         rows={servers}

@@ -104,6 +104,7 @@ const source: AdminSource = {
     },
     setReaders: async () => undefined,
     upgrade: async () => 2,
+    restart: async () => ({ state: 'done', text: '' }),
     reinit: async (node) => {
       calls.push(`reinit ${node}`);
     },

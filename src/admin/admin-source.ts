@@ -147,7 +147,17 @@ export interface SqlSessionFilter {
 }
 
 /** One group of PostgreSQL servers. */
+export interface RestartProgress {
+  readonly state: 'restarting' | 'waiting' | 'done';
+  /** What was begun, is waited for, or is left, in words. */
+  readonly text: string;
+  /** While `restarting`: what to add to `taken`, so that a restart which does not help is not repeated for ever. */
+  readonly step?: string;
+}
+
 export interface SqlGroupAdmin {
+  /** Takes the next step that puts pending settings in force. Rejects with CONFLICT as a switchover does, or when it cannot go on. */
+  restart(taken: readonly string[], options?: PlannedOptions): Promise<RestartProgress>;
   /**
    * Makes another node of the group the primary of PostgreSQL, the best one for 0; resolves with the new one. Unless forced, it
    * rejects with CONFLICT rather than lose a logical slot that could be kept, or choose a server that lacks a library.

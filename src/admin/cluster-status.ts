@@ -107,6 +107,16 @@ export function postgresGroupsOf({
   return postgresGroups ?? (postgres === undefined ? [] : [{ id: 1, databases: [], ...postgres }]);
 }
 
+/** The settings that wait for a restart, each with the names of the servers that lack it. */
+export function pendingSettingsOf({
+  servers,
+}: Pick<PostgresStatus, 'servers'>): { setting: string; names: string[] }[] {
+  return [...new Set(servers.flatMap(({ pending = [] }) => pending))].sort().map((setting) => ({
+    setting,
+    names: servers.filter(({ pending }) => pending?.includes(setting)).map(({ name }) => name),
+  }));
+}
+
 export interface PostgresMoveStatus {
   readonly database: string;
   readonly from: number;
@@ -154,6 +164,8 @@ export interface PostgresServerStatus {
   readonly lag_bytes: number;
   /** How often it has been copied without following the primary in between; left out below two. */
   readonly copiesInARow?: number;
+  /** The settings that it takes only by `folkmoot pg restart`; left out when there are none. */
+  readonly pending?: readonly string[];
   /** What it does or waits for. */
   readonly note: string;
 }

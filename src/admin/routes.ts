@@ -1,6 +1,7 @@
 /** The paths of the admin port as a table. What comes in is checked here; what it does is the source's. */
 
 import { FolkmootError } from '../base/errors.ts';
+import { listOf, text } from '../base/shape.ts';
 import { zoneOrderOf } from '../cluster/metadata/zone-order.ts';
 import type { AdminSource, FirstAccess, SqlGroupAdmin } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
@@ -288,6 +289,23 @@ export const ROUTES: readonly Route[] = [
         throw new FolkmootError('BAD_REQUEST', '"node" is not the id of a node', 'Send {"node": 2} or {}.');
       }
       return planned(body, async (options) => ({ primary: await groupIn(source, body).switchover(node, options) }));
+    },
+  },
+  {
+    method: 'POST',
+    access: 'superuser',
+    path: '/api/postgres/restart',
+    summary:
+      '`{"taken": []}`: takes the next step of [`pg restart`](../operations/postgres.md#change-settings). Repeat it until `state` is `done`, and add the `step` of each answer to `taken`. `force` and `warnings` are as for a switchover.',
+    answer: async (source, { body }) => {
+      const { taken = [] } = body;
+      if (!listOf(text)(taken))
+        throw new FolkmootError(
+          'BAD_REQUEST',
+          '"taken" is not a list of texts',
+          'Send the "step" of each earlier answer.',
+        );
+      return planned(body, (options) => groupIn(source, body).restart(taken, options));
     },
   },
   {

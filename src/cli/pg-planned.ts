@@ -1,10 +1,10 @@
-/** What `pg switchover`, `pg move` and `pg upgrade` share: `--force`, and the warnings in the answer. */
+/** What `pg switchover`, `pg restart`, `pg move` and `pg upgrade` share: `--force`, and the warnings in the answer. */
 import type { AdminClient } from '../admin/admin-client.ts';
 import type { CommandContext } from './command.ts';
 
 export async function requestPlanned<Answer>(
   client: AdminClient,
-  operation: 'switchover' | 'move' | 'upgrade',
+  operation: 'switchover' | 'restart' | 'move' | 'upgrade',
   body: object,
   { options, print }: CommandContext,
 ): Promise<Answer> {

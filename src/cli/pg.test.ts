@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { PostgresStatus } from '../admin/cluster-status.ts';
-import { groupLines, restartLines } from './pg.ts';
+import { groupLines } from './pg.ts';
 import { runCommandLine } from './program.ts';
 
 const GROUP: PostgresStatus = {
@@ -34,17 +34,18 @@ test('an action that does not exist, or lacks a word, is refused before anybody 
   expect(await runCommandLine(['pg', 'switch'], {}, output)).toBe(2);
   expect(await runCommandLine(['pg', 'set', 'work_mem'], {}, output)).toBe(2);
   expect(errors).toEqual([
-    'folkmoot pg: folkmoot pg does not understand "switch"\n  It knows status, sessions, terminate, switchover, readers, groups, move, cancel-move, reinit, set, reset, upgrade, override.\n',
+    'folkmoot pg: folkmoot pg does not understand "switch"\n  It knows status, sessions, terminate, switchover, readers, groups, move, cancel-move, reinit, set, reset, restart, upgrade, override.\n',
     'folkmoot pg: folkmoot pg does not understand "set work_mem"\n  Write folkmoot pg set NAME VALUE.\n',
   ]);
 });
 
-test('a setting that needs a restart names the servers, with the primary last', () => {
-  expect(restartLines({ ...GROUP, primary: 1 }, 2)).toEqual([
-    'the change is not yet in force on node-1, node-2',
-    'to finish, restart node-2, one at a time, then run "folkmoot pg switchover --group=2", and then restart node-1',
+test('the status names the servers on which a setting is pending', () => {
+  const servers = GROUP.servers.map((server) => ({
+    ...server,
+    pending: ['wal_level', 'shared_buffers'].slice(0, server.node),
+  }));
+  expect(groupLines({ ...GROUP, servers }).slice(6, 8)).toEqual([
+    'shared_buffers waits for "folkmoot pg restart" on node-2',
+    'wal_level waits for "folkmoot pg restart" on node-1, node-2',
   ]);
-  expect(restartLines({ ...GROUP, primary: 1, servers: GROUP.servers.slice(0, 1) }, 1)[1]).toBe(
-    'to finish, restart node-1',
-  );
 });

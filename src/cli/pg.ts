@@ -1,12 +1,13 @@
 /** `folkmoot pg`: the groups of PostgreSQL servers, as operators see and change them. */
 import type { AdminClient } from '../admin/admin-client.ts';
-import { type PostgresStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
+import { type PostgresStatus, pendingSettingsOf, postgresGroupsOf } from '../admin/cluster-status.ts';
 import { count } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { findNode, throughNode } from './admin-host.ts';
 import { type CommandContext, type CommandGroup, ExitCode } from './command.ts';
 import { cancelMove, chosenGroup, groups, move } from './pg-groups.ts';
 import { requestPlanned } from './pg-planned.ts';
+import { restart } from './pg-restart.ts';
 import { listSessions, terminateSessions } from './pg-sessions.ts';
 import { upgrade } from './pg-upgrade.ts';
 import { absenceIn, cutOffLines } from './status.ts';
@@ -52,6 +53,12 @@ export const pgCommand: CommandGroup = {
     { syntax: 'reinit <NODE>', summary: 'replace the data of a standby with a fresh copy', run: throughNode(reinit) },
     { syntax: 'set <NAME> <VALUE>', summary: 'change a setting of PostgreSQL on all servers', run: throughNode(set) },
     { syntax: 'reset <NAME>', summary: 'return a setting to its default', run: throughNode(reset) },
+    {
+      syntax: 'restart',
+      summary:
+        'put pending settings in force: restart the standbys one by one, then switch over; in all groups by default',
+      run: throughNode(restart),
+    },
     {
       syntax: 'upgrade <VERSION>',
       summary: 'change to a newer major version; SQL is unavailable meanwhile',
@@ -104,6 +111,9 @@ export function groupLines(group: PostgresStatus, which = '', absence = 'DEAD'):
     ...readerLines(group),
     ...slotLines(group),
     ...settings,
+    ...pendingSettingsOf(group).map(
+      ({ setting, names }) => `${setting} waits for "folkmoot pg restart" on ${names.join(', ')}`,
+    ),
     ...overrides,
   ];
 }
@@ -167,26 +177,9 @@ async function change(client: AdminClient, name: string, value: string | null, {
     afterRestart: readonly string[];
   };
   const needsRestart = afterRestart.some((each) => each.toLowerCase() === name.toLowerCase());
-  print(
-    `${name} ${value === null ? 'is reset' : `= ${value}`}${needsRestart ? '; it needs a restart of each server' : ''}`,
-  );
-  if (needsRestart)
-    for (const line of restartLines(chosenGroup(await client.status(), options.group), options.group)) print(line);
+  const remark = needsRestart ? '; it takes effect when you run "folkmoot pg restart"' : '';
+  print(`${name} ${value === null ? 'is reset' : `= ${value}`}${remark}`);
   return ExitCode.ok;
-}
-
-/** A switchover alone restarts no standby, so its new primary would have the old value too. */
-export function restartLines({ servers, primary }: PostgresStatus, group: number): string[] {
-  const names = (chosen: typeof servers): string => chosen.map(({ name }) => name).join(', ');
-  const lacking = `the change is not yet in force on ${names(servers)}`;
-  const others = servers.filter(({ node }) => node !== primary);
-  if (others.length === 0 || others.length === servers.length) return [lacking, `to finish, restart ${names(servers)}`];
-  const switchover = `folkmoot pg switchover${group === 1 ? '' : ` --group=${group}`}`;
-  const last = names(servers.filter(({ node }) => node === primary));
-  return [
-    lacking,
-    `to finish, restart ${names(others)}, one at a time, then run "${switchover}", and then restart ${last}`,
-  ];
 }
 
 /** Asked twice: what it would do is said first, and then it has to be asked for in so many words, for that epoch. */

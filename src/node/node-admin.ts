@@ -16,6 +16,7 @@ import type { SessionFilter } from '../doors/postgres/gateway-peers.ts';
 import { FIRST_GROUP } from '../pg/group/group-record.ts';
 import { isToJoin } from '../pg/group/members/wanted-voters.ts';
 import { PlannedOperations } from '../pg/planned/planned-operations.ts';
+import { takeRestartStep } from '../pg/planned/rolling-restart.ts';
 import { pretendFull } from '../storage/free-space.ts';
 import { checkRuleCanHold } from './admin-users.ts';
 import { stepAfterForming } from './forming.ts';
@@ -25,6 +26,7 @@ import { NodeDrain } from './node-drain.ts';
 import type { NodeParts } from './node-parts.ts';
 import { NodePlans } from './plans.ts';
 import { POSTGRES_PATIENCE_MS } from './postgres-groups.ts';
+import { restartProgress } from './restart-progress.ts';
 import { StandbySurvey } from './standby-survey.ts';
 import { gatherCheckup } from './status/checkups.ts';
 import { clusterStatus, movesOf } from './status/cluster-status-of.ts';
@@ -251,6 +253,10 @@ export class NodeAdmin implements AdminSource {
     const planned = new PlannedOperations(groups.get(group), cluster.rpc, clock);
     return {
       switchover: (target, options) => planned.switchover(target, POSTGRES_PATIENCE_MS, options),
+      restart: async (taken, options = {}) => {
+        const parts = { group: groups.get(group), cluster, clock, isMoving: groups.move !== null };
+        return restartProgress(await takeRestartStep({ ...parts, patience_ms: POSTGRES_PATIENCE_MS }, taken, options));
+      },
       upgrade: (version, options) => planned.upgrade(version, options),
       reinit: (node) => operations.reinit(node),
       set: (name, value) => operations.set(name, value),

@@ -85,7 +85,7 @@ test.skipIf(!hasPostgres)(
 
     await west.run('pg', 'set', 'work_mem', '32MB');
     await west.run('pg', 'reset', 'statement_timeout');
-    expect(await west.run('pg', 'set', 'shared_preload_libraries', 'auto_explain')).toMatch(/to finish, restart \S+\n/);
+    expect(await west.run('pg', 'set', 'shared_preload_libraries', 'auto_explain')).toMatch(/folkmoot pg restart/);
     expect(await east.run('standby', 'follow', west.target, '--yes')).toMatch(/^0 /);
     const settings = ['work_mem', 'statement_timeout', 'shared_preload_libraries'].map(
       (name) => `current_setting('${name}') AS ${name}`,

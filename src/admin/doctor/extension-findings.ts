@@ -31,7 +31,7 @@ export function* extensionFindings({
         node,
         problem: `PostgreSQL on ${name} has not loaded ${listed(unloaded)} of shared_preload_libraries`,
         effect: 'Such an extension does not work on that server, even when it becomes the primary.',
-        cure: `Restart the node. If that does not help, its log says why PostgreSQL runs without your settings. ${RESTART_LOSS}`,
+        cure: `Run "folkmoot pg restart". If that does not help, the node's log says why PostgreSQL runs without your settings. ${RESTART_LOSS}`,
       };
     }
   }

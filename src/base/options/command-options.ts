@@ -217,7 +217,7 @@ export const COMMAND_OPTIONS = {
     default: false,
     placeholder: '',
     description:
-      'With `recover`: proceed although the data directory lists no node besides the survivors. With `drain`, `pg switchover`, `pg move`, `pg upgrade` and `standby`: proceed although the command reports that something will be lost or broken. With `import`: load a dump into a SQL database whose locale, settings or privileges differ.',
+      'With `recover`: proceed although the data directory lists no node besides the survivors. With `drain`, `pg switchover`, `pg restart`, `pg move`, `pg upgrade` and `standby`: proceed although the command reports that something will be lost or broken. With `import`: load a dump into a SQL database whose locale, settings or privileges differ.',
     commands: ['drain', 'import', 'recover', 'pg', 'standby'],
     reloadable: false,
     flagOnly: true,

@@ -7,6 +7,7 @@ import type {
 } from '../../admin/cluster-status.ts';
 import { lastMove, readDatabases } from '../../pg/databases/directory.ts';
 import type { PostgresGroups } from '../../pg/databases/postgres-groups.ts';
+import type { MemberReport } from '../../pg/group/group-calls.ts';
 import type { PostgresGroup } from '../../pg/group/postgres-group.ts';
 import { LOST_SLOT_MS } from '../../pg/group/slots/slot-rules.ts';
 import { MOVE_WAITS } from '../../pg/planned/old-transactions.ts';
@@ -45,8 +46,9 @@ function moveStatus(groups: PostgresGroups): PostgresMoveStatus | null {
   return { database, from, to, phase, problem, bytes, copies, ...(waiting !== undefined && { waiting }) };
 }
 
-function repeatedCopies(copiesInARow = 0): Pick<PostgresServerStatus, 'copiesInARow'> {
-  return copiesInARow < 2 ? {} : { copiesInARow };
+function remarksIn(report: MemberReport | null): Pick<PostgresServerStatus, 'copiesInARow' | 'pending'> {
+  const { copiesInARow = 0, pending } = report ?? {};
+  return { ...(copiesInARow > 1 && { copiesInARow }), ...(pending && { pending }) };
 }
 
 /** Null before it is formed. */
@@ -72,7 +74,7 @@ export function groupStatus(group: PostgresGroup): PostgresStatus | null {
       replayed: formatLsn(replayedLsn),
       lag_bytes: Number(end - replayedLsn),
       note,
-      ...repeatedCopies(group.reportOf(node)?.copiesInARow),
+      ...remarksIn(group.reportOf(node)),
     })),
     // With k = 0 the others are still on their way in.
     voters: record.voters

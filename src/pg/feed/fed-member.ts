@@ -15,6 +15,7 @@ import type { GroupAnswer, GroupCall, MemberReport } from '../group/group-calls.
 import type { GroupLink } from '../group/group-link.ts';
 import { type GroupRecord, hasNode, membersOf, readersOf } from '../group/group-record.ts';
 import { answerOf, type LocalOptions, type MemberParts } from '../group/local-member.ts';
+import { MemberRestart } from '../group/member-restart.ts';
 import { MemberSettings } from '../group/member-settings.ts';
 import { mayJoin } from '../group/next-step.ts';
 import { RefusedStarts } from '../group/standbys/refused-starts.ts';
@@ -57,6 +58,7 @@ export class FedMember {
   readonly #file: DurableStateFile;
   readonly #socket: StandbySocket;
   readonly #settings: MemberSettings;
+  readonly #restart: MemberRestart;
   readonly #diskGuard: DiskGuard;
   #timers: Timer[] = [];
   /** The newest released point of the base that the server has. */
@@ -105,6 +107,7 @@ export class FedMember {
       logger,
     });
     this.#settings = new MemberSettings({ server, record: () => link.record, clock, logger });
+    this.#restart = new MemberRestart(server, link, (record) => this.#settings.areOf(withBoundedDelay(record)));
     this.#diskGuard = new DiskGuard(server, local.folder, logger);
   }
 
@@ -157,6 +160,8 @@ export class FedMember {
 
   async answer(_from: NodeId, call: GroupCall): Promise<GroupAnswer> {
     if (call.type === 'try') return this.#settings.trySetting(call.name, call.value);
+    if (call.type === 'pending') return this.#isReadable ? this.#restart.tellPending() : {};
+    if (call.type === 'restart') return this.#restart.begin(call.epoch);
     if (call.type !== 'reinit') return {};
     this.#wantsCopy = this.#peerThat(isReadable) !== undefined;
     return answerOf(this.#wantsCopy ? '' : 'no other server of the group can be copied');
@@ -177,6 +182,7 @@ export class FedMember {
       ...(point && { fed: { base: point.base, end: point.end } }),
       ...(this.#parts.stopHold.isStopping && { isStopping: true }),
       ...(this.#diskGuard.isFull && { isFull: true }),
+      ...this.#restart.report,
     };
   }
 

@@ -69,6 +69,8 @@ const memberReport = recordOf({
   fed: optional(recordOf({ base: count, end: text })),
   /** In a group that is fed: the base of which it needs a new copy. */
   lostBase: optional(count),
+  /** The settings that its server takes only by a restart. Release 0.6 leaves it out. */
+  pending: optional(listOf(text)),
   /** Its server has been told to make transactions read-only. Said only in a cluster that has a standby's record. */
   isReadOnly: optional(flag),
 });
@@ -91,6 +93,10 @@ const groupCall = anyOf(
   recordOf({ type: oneOf('try'), name: text, value: orNull(text) }),
   /** Its data is to be replaced by a copy of the primary's. Answer: `{ yes }` or `{ problem }`. */
   recordOf({ type: oneOf('reinit') }),
+  /** Since version 7. Answer: `{ pending, streaming }`, or nothing while its server is not up. */
+  recordOf({ type: oneOf('pending') }),
+  /** Since version 7: its server is to restart for what is pending. Answer: `{ yes }` when that has begun. */
+  recordOf({ type: oneOf('restart'), epoch: count }),
   /** The primary is about to change. Answer when no transaction of the node's clients runs: `{ running }`. */
   recordOf({ type: oneOf('quiesce'), epoch: count, patience_ms: finite }),
   /** The same for the database of that hold of a move. */
@@ -110,6 +116,9 @@ const groupAnswer = recordOf({
   /** Infinity, for a disk that cannot tell, arrives as null. */
   free_bytes: optional(orNull(finite)),
   afterRestart: optional(listOf(text)),
+  pending: optional(recordOf({ names: listOf(text), held: listOf(text) })),
+  /** From a primary: the names under which standbys follow it and have caught up. */
+  streaming: optional(listOf(text)),
   problem: optional(text),
 });
 export type GroupAnswer = TypeOf<typeof groupAnswer>;

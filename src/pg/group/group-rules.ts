@@ -64,6 +64,8 @@ export type GroupRequest =
   | { readonly type: 'open'; readonly epoch: number; readonly node: NodeId; readonly slots?: readonly string[] }
   /** From an operator or a node that stops: another primary, the best one for target 0. */
   | { readonly type: 'switchover'; readonly epoch: number; readonly target: NodeId }
+  /** Since version 7, from the only voter: it hands over to nobody, and wins the election that follows. */
+  | { readonly type: 'restart'; readonly epoch: number }
   | { readonly type: 'upgrade'; readonly epoch: number; readonly version: number }
   | SetRequest
   | { readonly type: 'will-hide-warnings'; readonly announcement: string }
@@ -148,6 +150,9 @@ function applied(
       };
     case 'switchover':
       return switchover(record, request.target);
+    case 'restart':
+      if (record.phase !== 'serving' || record.voters.length > 1) return record;
+      return { ...record, phase: 'switching', target: 0 };
     case 'slots':
       return withSlots(record, request.names, now_ms);
     case 'override':

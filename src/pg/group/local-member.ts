@@ -29,6 +29,7 @@ import {
   membersOf,
   pledgesNeeded,
 } from './group-record.ts';
+import { MemberRestart } from './member-restart.ts';
 import { SlotKeeper } from './slots/slot-keeper.ts';
 import { isHeldElsewhere } from './standbys/last-copy.ts';
 import { LogRetention } from './standbys/log-retention.ts';
@@ -91,6 +92,7 @@ export class LocalMember {
   readonly #retryWatch: RetryWatch;
   readonly #diskGuard: DiskGuard;
   readonly #slots: SlotKeeper;
+  readonly #restart: MemberRestart;
   readonly #timers: Timer[];
   readonly #unwatch: () => void;
   #witnessedLsn = '0';
@@ -193,6 +195,7 @@ export class LocalMember {
     this.#stallWatch = new StallWatch(server, log);
     this.#retryWatch = new RetryWatch(server, socket);
     this.#slots = new SlotKeeper(server, link);
+    this.#restart = new MemberRestart(server, link, (record) => runner.hasSettingsOf(record));
     this.#timers = [
       // A server that hangs causes no event.
       clock.every(REPORT_MS, () => {
@@ -250,6 +253,10 @@ export class LocalMember {
         return {};
       case 'try':
         return runner.trySetting(call.name, call.value);
+      case 'pending':
+        return this.#restart.tellPending();
+      case 'restart':
+        return this.#restart.begin(call.epoch);
       case 'reinit':
         return answerOf(runner.reinit());
     }
@@ -271,6 +278,7 @@ export class LocalMember {
       ...(isStalled && { isStalled }),
       ...(readers.length > 0 && { readers }),
       ...this.#slots.report,
+      ...this.#restart.report,
     };
   }
 

@@ -25,6 +25,11 @@ export class MemberSettings {
     return this.#settings !== null;
   }
 
+  /** Whether the server has been told these, though it may still be reading them. */
+  areOf(record: GroupRecord): boolean {
+    return this.#settings === JSON.stringify(record.settings);
+  }
+
   /** As `ruleOf` says it; empty when it is not known. */
   get rule(): string {
     return this.#rule;

@@ -177,6 +177,10 @@ export class StepRunner {
     return this.#settings.trySetting(name, value);
   }
 
+  hasSettingsOf(record: GroupRecord): boolean {
+    return this.#settings.areOf(record);
+  }
+
   /** Says why not, or nothing. */
   reinit(): string {
     const problem = this.#rebuilds.reinit();
@@ -356,6 +360,7 @@ export class StepRunner {
       case 'barrier':
         return this.#primary.writeBarrier(step.revision);
       case 'hand-over':
+        this.#standby.noteHandOver();
         return this.#primary.handOver(record);
       case 'synchronous':
         return this.#settings.setRule(step.names, step.k);

@@ -163,6 +163,11 @@ export class Configuration {
     await this.#require(this.order.startStandby(await this.wanted(), needed, hasFailed));
   }
 
+  /** The ordered settings that another start of this standby would leave above what users have set. */
+  async heldByPrimary(): Promise<string[]> {
+    return this.order.heldBy(await readOrderedValues(this.#folders.data), await this.wanted());
+  }
+
   /** The next start has just what users have set. */
   async dropRequired(): Promise<void> {
     await this.#require(this.order.startPrimary(await this.wanted()));
@@ -201,6 +206,12 @@ export class Configuration {
 
   async users(): Promise<string> {
     return readFile(this.usersFile, 'utf8');
+  }
+
+  /** The values that users have chosen, by names in lower case. */
+  async chosen(): Promise<ReadonlyMap<string, string>> {
+    const lines = (await this.users()).matchAll(/^(\S+) = (.*)$/gm);
+    return new Map(lines.map(([, name = '', value = '']) => [name.toLowerCase(), value]));
   }
 
   async restoreUsers(text: string): Promise<void> {

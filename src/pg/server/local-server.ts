@@ -84,6 +84,13 @@ export class NoRoom extends FolkmootError {
   }
 }
 
+/** Settings that a running server has been given, and takes only by a restart. */
+export interface PendingSettings {
+  readonly names: readonly string[];
+  /** Those of them that a restart would not change yet: a standby needs as much as its primary has (required-settings.ts). */
+  readonly held: readonly string[];
+}
+
 export type Row = readonly (string | null)[];
 
 export type StopMode = 'clean' | 'fast' | 'immediate';
@@ -185,6 +192,10 @@ export interface LocalServer {
    * those that users may not set are left out.
    */
   setSettings(settings: Readonly<Record<string, string>>, isStored?: boolean): Promise<readonly string[]>;
+  /** The names of {@link PendingSettings}, as of the last start or `setSettings`; none while it does not run. */
+  readonly pending: readonly string[];
+  /** After the operations that were asked for before. */
+  pendingSettings(): Promise<PendingSettings>;
   /**
    * Whether `asked`, one of these settings, is good: throws BAD_REQUEST with the reason when it is not. One that a running server does not
    * take is tried on another server.

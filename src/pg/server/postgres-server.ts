@@ -15,6 +15,7 @@ import type {
   Ancestor,
   Follow,
   LocalServer,
+  PendingSettings,
   Position,
   Replica,
   Row,
@@ -201,6 +202,14 @@ export class PostgresServer implements LocalServer {
 
   setSettings(settings: Readonly<Record<string, string>>, isStored = false): Promise<readonly string[]> {
     return this.#settings.setSettings(settings, isStored);
+  }
+
+  get pending(): readonly string[] {
+    return this.#life.running?.pending ?? [];
+  }
+
+  pendingSettings(): Promise<PendingSettings> {
+    return this.#settings.pending();
   }
 
   keepLog(bytes: number, slot_bytes?: number): Promise<void> {

@@ -72,6 +72,17 @@ export class SettingsOrder {
     return lowered;
   }
 
+  /** The names of which the last start had another value. */
+  differing(wanted: OrderedValues): string[] {
+    return [...wanted.keys()].filter((name) => wanted.get(name) !== this.#started.get(name));
+  }
+
+  /** Those of them that would start with the same value again, since the primary has that. */
+  heldBy(needed: OrderedValues, wanted: OrderedValues): string[] {
+    const required = exceeding(wanted, needed);
+    return this.differing(wanted).filter((name) => required.get(name) === this.#started.get(name));
+  }
+
   promoted(): void {
     this.#triedToLower = '';
   }

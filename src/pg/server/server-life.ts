@@ -58,6 +58,10 @@ export interface Running {
   readonly postmaster: Postmaster;
   readonly sessions: Sessions;
   readonly pulse: Pulse;
+  /** What it was started with, as `Configuration.chosen` gave it. */
+  readonly settings: ReadonlyMap<string, string>;
+  /** As in `LocalServer`. */
+  pending: readonly string[];
 }
 
 export class ServerLife {
@@ -234,6 +238,8 @@ export class ServerLife {
     const cannotHave = /logical replication slot .* exists, but wal_level/.test(this.#failure);
     if (cannotHave) await removeOthers(this.dataFile('pg_replslot'), '');
     if (as === 'standby' && !isAlone) await this.dropSlots(() => removeOthers(this.dataFile('pg_replslot'), ''));
+    const settings = await this.configuration.chosen();
+    const pending = this.configuration.order.differing(await this.configuration.wanted());
     signal.throwIfAborted();
     await this.#guard();
     const list = this.configuration.arguments();
@@ -245,7 +251,8 @@ export class ServerLife {
     forwarder?.forwardUntil(postmaster.ended);
     this.#failure = '';
     const sessions = new Sessions(this.socketPath, this.#binaries.majorVersion);
-    const running = { postmaster, sessions, pulse: new Pulse(this.socketPath, postmaster.pid, sessions) };
+    const pulse = new Pulse(this.socketPath, postmaster.pid, sessions);
+    const running = { postmaster, sessions, pulse, settings, pending };
     this.#running = running;
     this.become('starting');
     void postmaster.ended.then(() => this.#postmasterEnded(postmaster));

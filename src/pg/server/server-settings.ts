@@ -2,10 +2,11 @@
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
 import { withoutMark } from '../../postgres-rules/defaults.ts';
-import type { LocalServer } from './local-server.ts';
+import type { LocalServer, PendingSettings } from './local-server.ts';
 import { Operations } from './operations.ts';
 import { oldRuleIsGone, settingIsRead } from './replay.ts';
-import type { ServerLife } from './server-life.ts';
+import { ORDERED_SETTINGS } from './required-settings.ts';
+import type { Running, ServerLife } from './server-life.ts';
 import type { Sessions } from './sessions.ts';
 import { tryToStart } from './settings-trial.ts';
 import { alwaysKept } from './user-settings.ts';
@@ -77,17 +78,37 @@ export class ServerSettings {
     return operations.run(async (signal) => {
       const before = await configuration.users();
       await configuration.setUsers(settings, isStored);
-      if (this.#life.running === null) return [];
-      const { sessions } = this.#life.running;
-      const problem = await this.#problemOfSettings(sessions);
+      const { running } = this.#life;
+      if (running === null) return [];
+      const problem = await this.#problemOfSettings(running.sessions);
       if (problem !== null) {
         await configuration.restoreUsers(before);
         throw new FolkmootError('BAD_REQUEST', problem, 'Check the name and the value.');
       }
       await this.#reload('primary_conninfo', configuration.conninfo, signal);
-      const rows = await sessions.once('SELECT name FROM pg_settings WHERE pending_restart ORDER BY name');
-      return rows.map(([name]) => name ?? '');
+      running.pending = await this.#findPending(running);
+      return running.pending;
     });
+  }
+
+  pending(): Promise<PendingSettings> {
+    const { operations, configuration } = this.#life;
+    return operations.run(async () => ({
+      names: this.#life.running?.pending ?? [],
+      held: this.#life.state === 'standby' ? await configuration.heldByPrimary() : [],
+    }));
+  }
+
+  /** PostgreSQL's flag alone would not do: it stays on when a new line is taken out again, and a standby's required.conf hides a lower limit. */
+  async #findPending({ sessions, settings }: Running): Promise<string[]> {
+    const { configuration } = this.#life;
+    const chosen = await configuration.chosen();
+    const changed = (await sessions.once('SELECT lower(name) FROM pg_settings WHERE pending_restart'))
+      .map(([name]) => name ?? '')
+      .filter(
+        (name) => chosen.get(name) !== settings.get(name) && !ORDERED_SETTINGS.some((each) => each.name === name),
+      );
+    return [...changed, ...configuration.order.differing(await configuration.wanted())].sort();
   }
 
   keepLog(bytes: number, slot_bytes?: number): Promise<void> {

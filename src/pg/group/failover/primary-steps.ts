@@ -1,6 +1,6 @@
 /** The steps that make this node's server the primary, open its epoch and end it, and what they leave for `nextStep` to know. */
 import type { DurableStateFile } from '../durable-state-file.ts';
-import { afterChange, type GroupRecord, isOpen, recordForLease } from '../group-record.ts';
+import { afterChange, type GroupRecord, isOnlyVoter, isOpen, recordForLease } from '../group-record.ts';
 import type { GroupRequest } from '../group-rules.ts';
 import type { ServerView } from '../member-view.ts';
 import { isRestoreDue } from '../restore.ts';
@@ -127,6 +127,8 @@ export class PrimarySteps {
 
   async handOver(record: GroupRecord): Promise<void> {
     await this.#options.quiesce(record);
+    // The only server has no successor to hurry for, and keeps its unlogged tables by a complete shutdown.
+    if (isOnlyVoter(record, record.primary)) return this.#options.server.stop('clean');
     const lastRecord = await this.#options.server.handOver();
     this.#ended = lastRecord === null ? null : { epoch: record.epoch, lastRecord };
   }

@@ -25,7 +25,7 @@ export class StandbySteps {
   #lost = { epoch: 0, hasFollowed: false };
   /** Where a cut has left the standby. It stays there until it follows somebody. */
   #cutAt: Position | null = null;
-  /** Only the first start may be dormant: what keeps a server from starting is found out by the usual one. */
+  /** Only the first start, also after a hand-over, may be dormant: what keeps a server from starting is found out by the usual one. */
   #hasStarted = false;
   /** Where the log of a dormant server ends. */
   #dormantAt: bigint | null = null;
@@ -82,6 +82,11 @@ export class StandbySteps {
     this.#dormantAt = null;
     this.#cutAt = null;
     this.#lost.hasFollowed = false;
+  }
+
+  /** The server is being shut down cleanly as primary. */
+  noteHandOver(): void {
+    this.#hasStarted = false;
   }
 
   noteRetryLoops(epoch: number, count: number): void {
