@@ -107,3 +107,8 @@ test('a library that is listed but answers ENOENT does not cost its setting', as
   const text = "shared_preload_libraries = 'pg_stat_statements'\n";
   await expect(withoutRefused(text, folder)).rejects.toMatchObject({ code: 'ESTALE' });
 });
+
+test.each(['tcp_keepalives_idle', 'TCP_keepalives_interval', 'tcp_keepalives_count', 'tcp_user_timeout'])(
+  '%s is refused with the option that does reach clients',
+  async (name) => expect(await refusalOf(name, '60', null)).toMatch(/no effect.*--keepalive-ms/),
+);

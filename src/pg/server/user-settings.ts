@@ -23,6 +23,9 @@ const UNUSABLE: Readonly<Record<string, readonly string[]>> = {
 const RESTRICTS_TLS =
   /^ssl_(?:m(?:in|ax)_protocol_version|(?:tls13_)?ciphers|groups|ecdh_curve|(?:ca|crl|cert|key)_file|crl_dir)$/;
 
+/** They apply to TCP connections, and the servers have only a Unix socket. */
+const PROBES_TCP = /^tcp_(?:keepalives_(?:idle|interval|count)|user_timeout)$/;
+
 /** With less of them PostgreSQL does not start where there are replication slots, or only without these. */
 const WANTED_BY_SLOTS: readonly string[] = ['wal_level', 'max_replication_slots'];
 
@@ -43,6 +46,8 @@ export async function refusalOf(name: string, value: string, libraries: string |
   if (words.some((word) => UNUSABLE[known]?.includes(word))) return `${name} cannot be ${value} in a cluster`;
   if (RESTRICTS_TLS.test(known) && !isKeptByGateway(known, value))
     return `${name} would have no effect, since TLS ends in the gateway, which uses the certificates of --tls-dir`;
+  if (PROBES_TCP.test(known))
+    return `${name} would have no effect, since the connections of clients end in the gateway; start the nodes with --keepalive-ms instead`;
   return LIBRARY_LISTS.includes(known) ? refusalOfLibraries(known, value, libraries) : null;
 }
 
