@@ -55,9 +55,9 @@ function Ranking({ door, statements }: { readonly door: DoorName; readonly state
       <Missing names={[...statements.missing, ...missingServers]} />
       {uncounted.length > 0 && (
         <p class="notice warning">
-          PostgreSQL on {listed(uncounted)} does not count its statements. Add <code>pg_stat_statements</code> to{' '}
-          <code>shared_preload_libraries</code> under <a href="#/manage">Manage</a>, restart the nodes one by one, and
-          run <code>CREATE EXTENSION pg_stat_statements</code> in the database <code>postgres</code>.
+          PostgreSQL on {listed(uncounted)} does not count its statements. Install <code>pg_stat_statements</code>{' '}
+          there, add it to <code>shared_preload_libraries</code> under <a href="#/manage">Manage</a>, and run{' '}
+          <code>folkmoot pg restart</code>.
         </p>
       )}
       <Table<StatementCost>

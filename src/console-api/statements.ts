@@ -1,6 +1,8 @@
 /** Commands and statements by the time that they have taken in all: each node tells its own, and the one that was asked adds them up. */
 import type { DoorName, StatementCost, Statements } from '../admin/console-api.ts';
 import { finite, flag, listOf, oneOf, recordOf, type TypeOf, text } from '../base/shape.ts';
+import { STATEMENT_COSTS } from '../postgres-rules/names.ts';
+import { COUNTS_STATEMENTS } from '../postgres-rules/statement-costs.ts';
 import { askAll } from './ask-all.ts';
 import type { ConsoleNode } from './console-node.ts';
 import { SharedAnswer } from './shared-answer.ts';
@@ -23,22 +25,22 @@ const ROWS_PER_DOOR_MAX = 100;
 const TEXT_CHARS_MAX = 1_000;
 
 /**
- * One row of nulls where pg_stat_statements is not loaded or not created. This runs as a superuser, so the view is looked for in
- * the extension's own schema: any user might have made one of that name elsewhere.
+ * One row of nulls where pg_stat_statements is not loaded, or nothing reads it: below cluster version 7 only its extension does. This
+ * runs as a superuser, so the function is looked for in the extension's own schema: any user might have made one of that name elsewhere.
  */
-const SQL_COSTS = `SET pg_stat_statements.track = none;
-  DO $$
+const SQL_COSTS = `DO $$
   DECLARE
     costs refcursor := 'costs';
-    home text := (SELECT extnamespace::regnamespace::text FROM pg_catalog.pg_extension WHERE extname = 'pg_stat_statements');
+    reader text := coalesce(to_regproc('pg_catalog.${STATEMENT_COSTS}')::text,
+      (SELECT extnamespace::regnamespace || '.pg_stat_statements' FROM pg_catalog.pg_extension WHERE extname = 'pg_stat_statements'));
   BEGIN
-    IF home IS NULL OR NOT EXISTS (SELECT FROM pg_catalog.pg_settings WHERE name = 'pg_stat_statements.max') THEN
+    IF reader IS NULL OR NOT ${COUNTS_STATEMENTS} THEN
       OPEN costs FOR SELECT NULL, NULL, NULL, NULL;
     ELSE
       OPEN costs FOR EXECUTE format('SELECT d.datname, left(s.query, ${TEXT_CHARS_MAX}), sum(s.calls), sum(s.total_exec_time)
-        FROM %s.pg_stat_statements s JOIN pg_catalog.pg_database d ON d.oid = s.dbid
+        FROM %s(true) s JOIN pg_catalog.pg_database d ON d.oid = s.dbid
         WHERE s.toplevel
-        GROUP BY 1, 2 ORDER BY 4 DESC LIMIT ${ROWS_PER_DOOR_MAX}', home);
+        GROUP BY 1, 2 ORDER BY 4 DESC LIMIT ${ROWS_PER_DOOR_MAX}', reader);
     END IF;
   END $$;
   FETCH ALL FROM costs`;

@@ -8,13 +8,17 @@ type Settings = Readonly<Record<string, string>>;
 /** To PostgreSQL, and so to older releases, it is a placeholder without effect. */
 export const DEFAULTS_MARK = 'folkmoot.defaults';
 
-/** A cluster that was formed at an earlier cluster version keeps the defaults that it had. */
-export const NEW_DEFAULTS_SINCE = 6;
+/** The stored settings with which a cluster begins that is formed at this cluster version. It keeps those defaults. */
+export function defaultsOf(formedVersion: number): Settings {
+  return formedVersion < 6 ? {} : { [DEFAULTS_MARK]: formedVersion < 7 ? '6' : '7' };
+}
 
-/** The stored settings with which a new cluster begins. */
-export const NEW_DEFAULTS: Settings = { [DEFAULTS_MARK]: '6' };
+/** Whether the servers load pg_stat_statements where they have it, unless users have named other libraries. */
+export function ranksStatements(settings: Settings): boolean {
+  return Number(settings[DEFAULTS_MARK]) >= 7;
+}
 
-/** What the mark stands for. Migration tools hold their lock in a transaction that is idle for as long as they work. */
+/** What every mark stands for. Migration tools hold their lock in a transaction that is idle for as long as they work. */
 const OF_MARK: Settings = { idle_in_transaction_session_timeout: '0' };
 
 /** What users have set. */

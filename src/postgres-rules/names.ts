@@ -11,6 +11,9 @@ export const LEAVING = 'folkmoot_moved_database';
 /** The event trigger in each database. The names of its functions in pg_catalog begin so too. */
 export const SUBSCRIPTION_GUARD = 'folkmoot_synchronous_subscriptions';
 
+/** The function in pg_catalog of the database `postgres` that reads pg_stat_statements (statement-costs.ts). */
+export const STATEMENT_COSTS = 'folkmoot_statement_costs';
+
 /** As PostgreSQL cuts a name that is too long: between characters. */
 export function truncatedName(name: string): string {
   const { read } = new TextEncoder().encodeInto(name, new Uint8Array(NAME_BYTES_MAX));

@@ -18,10 +18,15 @@ const PARAMETERS = {
   lock_timeout: '0',
   idle_in_transaction_session_timeout: '0',
   idle_session_timeout: '0',
+  // The ranking of statements is of users' work.
+  'pg_stat_statements.track': 'none',
 };
 
 /** Older servers refuse a connection that names these. A log-in trigger that writes keeps everybody out of a standby. */
 const SINCE_17 = { ...PARAMETERS, event_triggers: 'off', transaction_timeout: '0' };
+
+/** The application name of a new primary's upkeep, which no change of the primary or move needs to wait for. */
+export const UPKEEP = 'folkmoot upkeep';
 
 /** `majorVersion`: 0 when it is not known. */
 export function ownParameters(majorVersion: number): Readonly<Record<string, string>> {

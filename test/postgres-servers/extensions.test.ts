@@ -81,7 +81,7 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     for (const line of commands.trim().split(/\n */)) await succeeds(...line.split(' ').slice(1));
     await succeeds('pg', 'set', 'wal_level', 'logical');
     const [text, codes] = await bothReports();
-    expect.soft(text).toContain('has not loaded pg_cron, pg_stat_statements');
+    expect.soft(text).toContain('has not loaded pg_cron');
     expect.soft(codes).toContain('postgres-library-unloaded');
     const first = await primary();
     for (const node of cluster.nodes) if (node !== first) await restart(node);
@@ -97,7 +97,7 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     );
   });
 
-  test('the console ranks the statements of all databases, and names the server that does not count them', async () => {
+  test('the console ranks the statements of all databases, also on the server that lacks another library', async () => {
     const headers = { Authorization: `Basic ${btoa('folkmoot:folkmoot')}` };
     const url = `http://${late.host}:${late.ports.admin}/api/console/statements`;
     await expect
@@ -106,7 +106,7 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
         costs: expect.arrayContaining([
           expect.objectContaining({ database: 'shop', text: 'SELECT ST_Distance($1::geometry, $2)', calls: 1 }),
         ]),
-        uncountedPostgres: [late.name],
+        uncountedPostgres: [],
       });
   });
 

@@ -1,5 +1,6 @@
 /** The extensions and libraries that a group's databases and settings need on every server. */
 import type { Clock } from '../../base/clock.ts';
+import { STATEMENT_COSTS } from '../../postgres-rules/names.ts';
 import type { Ask } from '../group/ask-server.ts';
 import type { Row } from '../server/local-server.ts';
 import { type InstalledFiles, LIBRARY_SUFFIX } from './installed-files.ts';
@@ -21,10 +22,10 @@ type Settings = Readonly<Record<string, string>>;
 
 const ALL_DATABASES_MS = 5_000;
 /** -2 marks a database whose DROP was interrupted. */
-const DATABASES = 'SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1';
+export const DATABASES = 'SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1';
 /** Columns: kind, name. */
 export const FILES_OF_DATABASE = `SELECT 'extension', extname::text FROM pg_extension
-  UNION SELECT 'library', probin FROM pg_proc WHERE oid >= 16384 AND probin IS NOT NULL`;
+  UNION SELECT 'library', probin FROM pg_proc WHERE oid >= 16384 AND probin IS NOT NULL AND proname <> '${STATEMENT_COSTS}'`;
 
 /** One after the other, since each takes a connection. `only`: that database alone. */
 export async function askDatabases(ask: Ask, sql: string, clock: Clock, only?: string): Promise<DatabaseAnswers> {

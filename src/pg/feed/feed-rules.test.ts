@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { GOOD_STANDING } from '../../cluster/leadership/standing.ts';
-import { NEW_DEFAULTS } from '../../postgres-rules/defaults.ts';
+import { defaultsOf } from '../../postgres-rules/defaults.ts';
 import type { MemberReport } from '../group/group-calls.ts';
 import type { GroupRecord } from '../group/group-record.ts';
 import { changeGroup } from '../group/group-rules.ts';
@@ -133,8 +133,8 @@ test('a former primary takes no commit while its promotion has a step to apply',
 });
 
 test('a new standby has the defaults of the cluster that it follows', () => {
-  const { feed: _feed, ...formed } = { ...FED, settings: NEW_DEFAULTS, lastBase: 0 };
+  const { feed: _feed, ...formed } = { ...FED, settings: defaultsOf(7), lastBase: 0 };
   expect(after(formed, standbyAt('following', { settings: {} })).settings).toEqual({});
   const older = { ...formed, settings: {} };
-  expect(after(older, standbyAt('following', { settings: NEW_DEFAULTS })).settings).toEqual(NEW_DEFAULTS);
+  expect(after(older, standbyAt('following', { settings: defaultsOf(7) })).settings).toEqual(defaultsOf(7));
 });

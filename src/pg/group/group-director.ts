@@ -1,5 +1,5 @@
 import { spread } from '../../cluster/placement/spread.ts';
-import { NEW_DEFAULTS, NEW_DEFAULTS_SINCE } from '../../postgres-rules/defaults.ts';
+import { defaultsOf } from '../../postgres-rules/defaults.ts';
 import type { GroupLink } from './group-link.ts';
 import { FIRST_GROUP, type GroupRecord, VOTERS_MAX } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
@@ -50,7 +50,7 @@ export class GroupDirector {
     if (!cluster.isComplete) return;
     const { nodes, formedVersion = 0 } = cluster.view();
     // No server of such a cluster has software that overlooks the mark.
-    const settings = formedVersion >= NEW_DEFAULTS_SINCE ? NEW_DEFAULTS : {};
+    const settings = defaultsOf(formedVersion);
     const able = nodes.filter(({ ports, leaving }) => (ports.postgres ?? 0) !== 0 && !leaving);
     const voters = spread(able, VOTERS_MAX)
       .sort((a, b) => a.id - b.id)

@@ -3,6 +3,7 @@
  *
  *   postgresql.conf   includes the files below, in this order
  *   defaults.conf     what we set and users may change (settings.ts)
+ *   preload.conf      pg_stat_statements, if the cluster's defaults want it and the programs have it; written at each start
  *   users.conf        what users set
  *   required.conf     what a standby must have more of than users have set (required-settings.ts)
  *   log.conf          how much log is kept for standbys; a hint, so it need not be durable
@@ -20,7 +21,8 @@ import { open, readFile, rename, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isThere, textIfThere } from '../../base/absence.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { withMarkSpelledOut } from '../../postgres-rules/defaults.ts';
+import { ranksStatements, withMarkSpelledOut } from '../../postgres-rules/defaults.ts';
+import { STATEMENTS_LIBRARY } from '../../postgres-rules/statement-costs.ts';
 import { type Binaries, findLibraries, POSTGRES_VERSION_MIN } from './binaries.ts';
 import { readOrderedValues } from './control-file.ts';
 import { type ServerFolders, syncFolder } from './folders.ts';
@@ -28,12 +30,14 @@ import type { Follow } from './local-server.ts';
 import { type OrderedValues, orderedValuesIn, SettingsOrder } from './required-settings.ts';
 import { type Setting, type SettingContext, settingLine, settingsOn, settingValue } from './settings.ts';
 import type { SystemUser } from './system-user.ts';
-import { refusalOf, withoutRefused } from './user-settings.ts';
+import { isLibrary, refusalOf, withoutRefused } from './user-settings.ts';
 
 const HBA = 'local all all trust\nlocal replication all trust\n';
-const MAIN = ['defaults', 'users', 'required', 'log', 'room', 'standby', 'following', 'synchronous']
+const MAIN = ['defaults', 'preload', 'users', 'required', 'log', 'room', 'standby', 'following', 'synchronous']
   .map((name) => `include '${name}.conf'\n`)
   .join('');
+/** The first line of users.conf if `ranksStatements`, since a server may start before it is given its settings again. */
+const RANKS = '# The defaults of this cluster rank statements.\n';
 
 export class Configuration {
   readonly order = new SettingsOrder();
@@ -148,13 +152,25 @@ export class Configuration {
 
   /** Throws BAD_REQUEST for those that users may not set, or leaves them out when they are stored already. */
   async setUsers(settings: Readonly<Record<string, string>>, isStored = false): Promise<void> {
-    let text = '';
+    let text = ranksStatements(settings) ? RANKS : '';
     for (const [name, value] of Object.entries(withMarkSpelledOut(settings))) {
       if (!isStored) await this.checkUsers(name, value);
       else if ((await refusalOf(name, value, this.#libraries)) !== null) continue;
       text += settingLine(name, value);
     }
-    await this.#write('users.conf', text);
+    await this.writeUsers(text);
+  }
+
+  /** Before each start, since the programs may be others. `isWanted`: false while those of two versions share the files. */
+  async choosePreloaded(isWanted = true): Promise<void> {
+    const folder = this.#libraries;
+    const loads =
+      isWanted &&
+      (await this.users()).startsWith(RANKS) &&
+      folder !== null &&
+      (await isLibrary(folder, STATEMENTS_LIBRARY));
+    const text = loads ? settingLine('shared_preload_libraries', STATEMENTS_LIBRARY) : '';
+    if (text !== (await textIfThere(this.#path('preload.conf')))) await this.#write('preload.conf', text);
   }
 
   /** Gives the next start of a standby what it must have. */
@@ -208,14 +224,15 @@ export class Configuration {
     return readFile(this.usersFile, 'utf8');
   }
 
-  /** The values that users have chosen, by names in lower case. */
+  /** The values that users have chosen, or the cluster for them, by names in lower case. */
   async chosen(): Promise<ReadonlyMap<string, string>> {
-    const lines = (await this.users()).matchAll(/^(\S+) = (.*)$/gm);
+    const lines = ((await textIfThere(this.#path('preload.conf'))) + (await this.users())).matchAll(/^(\S+) = (.*)$/gm);
     return new Map(lines.map(([, name = '', value = '']) => [name.toLowerCase(), value]));
   }
 
-  async restoreUsers(text: string): Promise<void> {
+  async writeUsers(text: string): Promise<void> {
     await this.#write('users.conf', text);
+    await this.choosePreloaded();
   }
 
   /** Before each start and reload. */
@@ -243,10 +260,11 @@ export class Configuration {
     await this.#write('defaults.conf', this.#linesOf('default'));
     await this.#write('pg_hba.conf', HBA);
     await this.#write('pg_ident.conf', '');
-    for (const file of ['users.conf', 'required.conf', 'log.conf']) {
+    for (const file of ['preload.conf', 'users.conf', 'required.conf', 'log.conf']) {
       if (!(await isThere(this.#path(file)))) await this.#write(file, '');
     }
     await this.#clean(this.usersFile);
+    await this.choosePreloaded();
     this.#conninfo = await this.#read('following.conf', 'primary_conninfo');
     this.#synchronous = await this.#read('synchronous.conf', 'synchronous_standby_names');
     await this.#writeFollowing();

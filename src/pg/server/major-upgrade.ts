@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { SUBSCRIPTION_GUARD } from '../../postgres-rules/names.ts';
+import { DROP_STATEMENT_COSTS } from '../../postgres-rules/statement-costs.ts';
 import type { Binaries } from './binaries.ts';
 import { replaceFile } from './configuration.ts';
 import { makePrivate, type ServerFolders, syncTree } from './folders.ts';
@@ -126,9 +127,10 @@ async function dropHiddenObjects(options: UpgradeOptions): Promise<void> {
   const output = await runAlone(options, 'old', 'postgres', [DATABASES_TO_CLEAR]);
   for (const [, hex = ''] of output.matchAll(/"database:([0-9a-f]+)"/g)) {
     // A database without PL/pgSQL has none. After any other failure, pg_upgrade tells whether they are in its way.
-    await runAlone(options, 'old', Buffer.from(hex, 'hex').toString(), [DROP_HIDDEN_OBJECTS]).catch(() =>
-      options.signal.throwIfAborted(),
-    );
+    await runAlone(options, 'old', Buffer.from(hex, 'hex').toString(), [
+      DROP_STATEMENT_COSTS,
+      DROP_HIDDEN_OBJECTS,
+    ]).catch(() => options.signal.throwIfAborted());
   }
 }
 

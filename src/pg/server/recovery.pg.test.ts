@@ -2,7 +2,7 @@ import { chmod, readdir, readFile, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { NEW_DEFAULTS } from '../../postgres-rules/defaults.ts';
+import { defaultsOf } from '../../postgres-rules/defaults.ts';
 import { formatLsn } from '../../postgres-rules/lsn.ts';
 import { LogMissing } from './local-server.ts';
 import { binaries, needsPostgres, oneValue, PATIENCE, until, useServers } from './postgres.test-support.ts';
@@ -279,7 +279,7 @@ describe.skipIf(binaries === null)(`the slots of a server${needsPostgres}`, PATI
     await server.startPrimary();
     await server.query("SELECT pg_create_logical_replication_slot('of_user', 'pgoutput')");
     // More than the machine has.
-    const settings = { ...NEW_DEFAULTS, wal_level: 'logical', shared_buffers: '7TB' };
+    const settings = { ...defaultsOf(7), wal_level: 'logical', shared_buffers: '7TB' };
     await server.setSettings(settings);
     await server.fence();
     await expect(server.startStandby(null)).rejects.toThrow();

@@ -131,6 +131,7 @@ export class ServerData {
       if (to === null) return `PostgreSQL ${version} was not found`;
       const leftBehind = (await sessions.once(LEFT_BEHIND))[0]?.[0] ?? '';
       await this.#life.shutDown();
+      await this.#life.configuration.choosePreloaded(false);
       const place = { folders, clusterName: this.#life.mark.clusterName, user };
       const problem = await upgradeData({ ...place, from: this.#life.binaries, to, leftBehind, signal }).then(
         () => '',

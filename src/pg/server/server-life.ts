@@ -229,6 +229,7 @@ export class ServerLife {
     // Kubernetes gives a volume's group write access at each mount, with which PostgreSQL refuses to start.
     await chmod(this.folders.data, 0o700).catch(() => undefined);
     await this.configuration.cleanAutomatic();
+    await this.configuration.choosePreloaded();
     await this.configuration.setTimersOf(as === 'primary' ? 'primary' : 'standby');
     if (as === 'standby') await this.configuration.learnRequired(this.#failure !== '');
     else await this.configuration.dropRequired();

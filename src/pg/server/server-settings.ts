@@ -82,7 +82,7 @@ export class ServerSettings {
       if (running === null) return [];
       const problem = await this.#problemOfSettings(running.sessions);
       if (problem !== null) {
-        await configuration.restoreUsers(before);
+        await configuration.writeUsers(before);
         throw new FolkmootError('BAD_REQUEST', problem, 'Check the name and the value.');
       }
       await this.#reload('primary_conninfo', configuration.conninfo, signal);

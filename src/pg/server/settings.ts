@@ -104,6 +104,11 @@ export const SETTINGS: readonly Setting[] = [
     '5min',
     'only in clusters that were formed before version 6 (postgres-rules/defaults.ts)',
   ),
+  byDefault(
+    'pg_stat_statements.track_utility',
+    'off',
+    'it would keep the passwords of roles, user mappings and subscriptions',
+  ),
   byDefault('timezone', 'UTC', 'the same on all nodes'),
   byDefault('log_timezone', 'UTC', 'the same on all nodes'),
   byDefault('log_line_prefix', '%m [%p] %u@%d ', 'who did it'),

@@ -74,7 +74,7 @@ async function refusalOfLibraries(name: string, value: string, folder: string | 
   return null;
 }
 
-async function isLibrary(folder: string, name: string): Promise<boolean> {
+export async function isLibrary(folder: string, name: string): Promise<boolean> {
   for (const suffix of SUFFIXES) {
     const path = join(folder, `${name}.${suffix}`);
     // A setting that is refused is taken out of its file, so a failing disk must not pass for a missing library.
