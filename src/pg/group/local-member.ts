@@ -8,6 +8,7 @@ import type { NodeId } from '../../cluster/view.ts';
 import type { FeedPlace } from '../feed/feed-store.ts';
 import { refusesWrites } from '../feed/sql-point.ts';
 import type { LocalServer } from '../server/local-server.ts';
+import { PrimaryUpkeep } from '../upkeep/primary-upkeep.ts';
 import { currentChoice, earlyFollowers } from './choices.ts';
 import { DiskGuard } from './disk-guard.ts';
 import { CommitWatch } from './failover/commit-watch.ts';
@@ -93,6 +94,7 @@ export class LocalMember {
   readonly #diskGuard: DiskGuard;
   readonly #slots: SlotKeeper;
   readonly #restart: MemberRestart;
+  readonly #upkeep: PrimaryUpkeep;
   readonly #timers: Timer[];
   readonly #unwatch: () => void;
   #witnessedLsn = '0';
@@ -196,6 +198,7 @@ export class LocalMember {
     this.#retryWatch = new RetryWatch(server, socket);
     this.#slots = new SlotKeeper(server, link);
     this.#restart = new MemberRestart(server, link, (record) => runner.hasSettingsOf(record));
+    this.#upkeep = new PrimaryUpkeep(server, link);
     this.#timers = [
       // A server that hangs causes no event.
       clock.every(REPORT_MS, () => {
@@ -209,6 +212,7 @@ export class LocalMember {
 
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
+    this.#upkeep.stop();
     const stopped = this.#runner.stop();
     // Standbys that stop too wait to hear that this server is no primary any more.
     if (this.#stopHold.hasUnlogged) this.#tellOthers(this.report());
@@ -289,7 +293,9 @@ export class LocalMember {
     this.#link.noteReport(this.#link.self, report);
     this.#keepLog(report);
     void this.#lookForRetryLoop(report);
-    this.#diskGuard.look(this.#view().isFull || refusesWrites(this.#link.standby));
+    const isReadOnly = this.#view().isFull || refusesWrites(this.#link.standby);
+    this.#diskGuard.look(isReadOnly);
+    this.#upkeep.look(isReadOnly);
     // A promotion waits for the worker that copies slots, which may be waiting here.
     if (this.#link.record?.primary === this.#link.self) this.#socket.dropWaiting();
     this.#tellOthers(report);

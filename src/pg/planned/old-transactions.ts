@@ -5,6 +5,7 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { listed } from '../../base/listed.ts';
+import { UPKEEP } from '../../postgres-rules/own-session.ts';
 import type { Ask } from '../group/ask-server.ts';
 
 const OLD_MS = 1_000;
@@ -17,7 +18,8 @@ export const MOVE_WAITS = 'the move waits for old transactions';
 /** A query for those of users, in words. More conditions on pg_stat_activity may be appended. */
 export function transactionsOlderThan(age_ms: number): string {
   return `SELECT format('backend %s', pid) FROM pg_stat_activity
-    WHERE backend_type IN ('client backend', 'pg_cron') AND xact_start < now() - interval '${Math.round(age_ms)} ms'`;
+    WHERE backend_type IN ('client backend', 'pg_cron') AND application_name <> '${UPKEEP}'
+    AND xact_start < now() - interval '${Math.round(age_ms)} ms'`;
 }
 
 export class OldTransactionWait {
