@@ -6,27 +6,10 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { BankAndList, commandAt, SETTLE_MS, untilAllWhole, valueIn } from '../support/postgres-groups.ts';
-import { askServer, isWhole, untilGroup } from '../support/postgres-load.ts';
+import { BankAndList, commandAt, connectTo, pgAt, SETTLE_MS, valueIn } from '../support/postgres-groups.ts';
+import { askServer, groupOf, isWhole, untilGroup } from '../support/postgres-load.ts';
 
 const WAIT = { timeout: DEADLINE_MS, interval: 100 };
-
-async function start(nodes: number): Promise<Cluster> {
-  const cluster = await createCalmCluster({
-    nodes,
-    tablets: 1,
-    options: { postgres: 'on' },
-    startTimeout_ms: SETTLE_MS,
-  });
-  await untilAllWhole(cluster);
-  return cluster;
-}
-
-async function pg(node: ClusterNode, ...words: string[]): Promise<string> {
-  const result = await commandAt(node, 'pg', ...words);
-  expect(result).toMatchObject({ code: 0, stderr: '' });
-  return result.stdout;
-}
 
 /** The lines that announce a step, as `restart NAME` or `switchover NAME`. */
 function stepsIn(output: string): string[] {
@@ -46,24 +29,29 @@ describe.skipIf(!hasPostgres)(`a restart of three servers${needsPostgres}`, () =
   }
 
   beforeAll(async () => {
-    cluster = await start(3);
-    node = cluster.nodes[0] as ClusterNode;
+    cluster = await createCalmCluster({
+      nodes: 3,
+      tablets: 1,
+      options: { postgres: 'on' },
+      startTimeout_ms: SETTLE_MS,
+    });
+    node = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
   }, SETTLE_MS);
   afterAll(() => cluster?.close(), SETTLE_MS);
 
   test('a setting that is taken back is not pending, and nothing restarts', async () => {
-    expect(await pg(node, 'set', 'max_files_per_process', '500')).toContain('folkmoot pg restart');
-    await expect.poll(() => pg(node, 'status'), WAIT).toMatch(/max_files_per_process waits .* on \S+, \S+, \S+\n/);
-    expect(await pg(node, 'reset', 'max_files_per_process')).toBe('max_files_per_process is reset\n');
-    expect(await pg(node, 'restart')).toBe('no setting is pending\n');
+    expect(await pgAt(node, 'set', 'max_files_per_process', '500')).toContain('folkmoot pg restart');
+    await expect.poll(() => pgAt(node, 'status'), WAIT).toMatch(/max_files_per_process waits .* on \S+, \S+, \S+\n/);
+    expect(await pgAt(node, 'reset', 'max_files_per_process')).toBe('max_files_per_process is reset\n');
+    expect(await pgAt(node, 'restart')).toBe('no setting is pending\n');
   });
 
   test('a limit rises on the standbys first and falls on the primary first, and no client notices', async () => {
     const load = await BankAndList.start(cluster, 'postgres');
     onTestFinished(() => void load.stop());
     const [primary, first, second] = await roles();
-    await pg(node, 'set', 'max_connections', '120');
-    expect(stepsIn(await pg(node, 'restart'))).toEqual([
+    await pgAt(node, 'set', 'max_connections', '120');
+    expect(stepsIn(await pgAt(node, 'restart'))).toEqual([
       `restart ${first.name}`,
       `restart ${second.name}`,
       `switchover ${primary.name}`,
@@ -72,18 +60,39 @@ describe.skipIf(!hasPostgres)(`a restart of three servers${needsPostgres}`, () =
     await load.more(5);
 
     const [successor] = await roles();
-    await pg(node, 'set', 'max_connections', '110');
-    expect(stepsIn(await pg(node, 'restart'))[0]).toBe(`switchover ${successor.name}`);
+    await pgAt(node, 'set', 'max_connections', '110');
+    expect(stepsIn(await pgAt(node, 'restart'))[0]).toBe(`switchover ${successor.name}`);
     expect(await shown('max_connections')).toEqual(['110', '110', '110']);
     await load.more(5);
     expect(await load.stop()).toEqual([]);
     expect(load.errors).toEqual([]);
-    expect(await pg(node, 'status')).not.toContain('waits');
+    expect(await pgAt(node, 'status')).not.toContain('waits');
+  });
+
+  test('a read that runs on a standby may finish', async () => {
+    const reader = await connectTo(node, 'postgres', { port: node.ports.postgresRead });
+    onTestFinished(() => reader.end());
+    const isOnStandby = async () => (await reader.query('SELECT pg_is_in_recovery() AS is')).rows[0].is;
+    await expect.poll(isOnStandby, WAIT).toBe(true);
+    await pgAt(node, 'set', 'max_files_per_process', '500');
+    await reader.query('BEGIN');
+    const started = (await reader.query('SELECT pg_postmaster_start_time()::text AS at')).rows[0].at;
+    const starts = await Promise.all(
+      cluster.nodes.map((each) => askServer(each, 'SELECT pg_postmaster_start_time()::text')),
+    );
+    const { name } = cluster.nodes[starts.indexOf(started)] as ClusterNode;
+    const restarted = pgAt(node, 'restart');
+    const noteOfServer = async () =>
+      (await groupOf(cluster, node)).servers.find((server) => server.name === name)?.note;
+    await expect.poll(noteOfServer, WAIT).toContain('restarting');
+    expect(await isOnStandby()).toBe(true);
+    await reader.query('COMMIT');
+    await restarted;
   });
 
   test('an obstacle to the switchover refuses the first restart', async () => {
     await valueIn(node, 'postgres', 'CREATE UNLOGGED TABLE scratch AS SELECT 1');
-    await pg(node, 'set', 'shared_buffers', '32MB');
+    await pgAt(node, 'set', 'shared_buffers', '32MB');
     expect(await commandAt(node, 'pg', 'restart')).toMatchObject({
       code: 1,
       stdout: '',
@@ -102,34 +111,10 @@ describe.skipIf(!hasPostgres)(`a restart of three servers${needsPostgres}`, () =
     expect(stopped.stderr).toMatch(new RegExp(`on ${first.name} is not up.*No further server`, 's'));
     await valueIn(node, 'postgres', 'CREATE TABLE meanwhile ()');
     await chmod(rules, 0o600);
-    expect(stepsIn(await pg(node, 'restart', '--force'))).toEqual([
+    expect(stepsIn(await pgAt(node, 'restart', '--force'))).toEqual([
       `restart ${second.name}`,
       `switchover ${primary.name}`,
     ]);
     expect(await shown('shared_buffers')).toEqual(['32MB', '32MB', '32MB']);
   });
 });
-
-test.skipIf(!hasPostgres)(
-  `groups of one server restart in turn, and keep their unlogged tables${needsPostgres}`,
-  async () => {
-    const cluster = await start(1);
-    onTestFinished(() => cluster.close());
-    const node = cluster.nodes[0] as ClusterNode;
-    await pg(node, 'groups', 'add');
-    await valueIn(node, 'postgres', 'CREATE UNLOGGED TABLE scratch AS SELECT 7');
-    const load = await BankAndList.start(cluster, 'postgres');
-    onTestFinished(() => void load.stop());
-    await pg(node, 'set', 'max_connections', '90', '--group=2');
-    for (const limit of ['120', '80']) {
-      await pg(node, 'set', 'max_connections', limit);
-      expect(await pg(node, 'restart')).toMatch(/^group 1: restarting .*group 2: no setting is pending\n$/s);
-      expect(await valueIn(node, 'postgres', 'SHOW max_connections')).toBe(limit);
-      expect(await valueIn(node, 'postgres', 'TABLE scratch')).toBe(7);
-      await load.more(3);
-    }
-    expect(await valueIn(node, 'postgres@2', 'SHOW max_connections')).toBe('90');
-    expect(await load.stop()).toEqual([]);
-    expect(load.errors).toEqual([]);
-  },
-);

@@ -6,6 +6,7 @@ import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
+import { BankAndList, pgAt, valueIn } from '../support/postgres-groups.ts';
 import { connectPostgres, groupOf, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
 test.skipIf(!hasPostgres)(
@@ -84,3 +85,27 @@ test.skipIf(!hasPostgres)(`doctor names the transaction at the head of a queue f
   await patient.end();
   expect(await named()).toEqual([]);
 });
+
+test.skipIf(!hasPostgres)(
+  `groups of one server restart in turn, and keep their unlogged tables${needsPostgres}`,
+  async () => {
+    const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' } });
+    onTestFinished(() => cluster.close());
+    const node = await untilGroup(cluster, 'SQL', isWhole);
+    await pgAt(node, 'groups', 'add');
+    await valueIn(node, 'postgres', 'CREATE UNLOGGED TABLE scratch AS SELECT 7');
+    const load = await BankAndList.start(cluster, 'postgres');
+    onTestFinished(() => void load.stop());
+    await pgAt(node, 'set', 'max_connections', '90', '--group=2');
+    for (const limit of ['120', '80']) {
+      await pgAt(node, 'set', 'max_connections', limit);
+      expect(await pgAt(node, 'restart')).toMatch(/^group 1: restarting .*group 2: no setting is pending\n$/s);
+      expect(await valueIn(node, 'postgres', 'SHOW max_connections')).toBe(limit);
+      expect(await valueIn(node, 'postgres', 'TABLE scratch')).toBe(7);
+      await load.more(3);
+    }
+    expect(await valueIn(node, 'postgres@2', 'SHOW max_connections')).toBe('90');
+    expect(await load.stop()).toEqual([]);
+    expect(load.errors).toEqual([]);
+  },
+);

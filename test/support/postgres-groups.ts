@@ -16,6 +16,13 @@ export function commandAt(node: ClusterNode, ...words: string[]): Promise<Result
   return folkmoot(...words, `--host=${node.host}:${node.ports.admin}`, '--user=postgres', '--password=postgres');
 }
 
+/** The output of a `folkmoot pg` that has to succeed. */
+export async function pgAt(node: ClusterNode, ...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await commandAt(node, 'pg', ...words);
+  if (code !== 0) throw new Error(`folkmoot pg ${words.join(' ')} has failed: ${stdout}${stderr}`);
+  return stdout;
+}
+
 export async function connectTo(node: ClusterNode, database: string, config: object = {}): Promise<pg.Client> {
   const login = { user: 'postgres', password: 'postgres', database, query_timeout: 60_000 };
   const client = new pg.Client({ host: node.host, port: node.ports.postgres, ...login, ...config });

@@ -107,7 +107,10 @@ export class FedMember {
       logger,
     });
     this.#settings = new MemberSettings({ server, record: () => link.record, clock, logger });
-    this.#restart = new MemberRestart(server, link, (record) => this.#settings.areOf(withBoundedDelay(record)));
+    this.#restart = new MemberRestart(server, link, {
+      hasSettingsOf: (record) => this.#settings.areOf(withBoundedDelay(record)),
+      report: () => this.report(),
+    });
     this.#diskGuard = new DiskGuard(server, local.folder, logger);
   }
 
@@ -277,7 +280,8 @@ export class FedMember {
   }
 
   async #start(point: GroupPoint, signal: AbortSignal): Promise<void> {
-    if (this.#starts > 1) await this.#settings.leaveOutBad();
+    const hasFailed = this.#starts > 1;
+    if (hasFailed) await this.#settings.leaveOutBad();
     signal.throwIfAborted();
     this.#starts += 1;
     this.#point ??= point;
@@ -287,6 +291,8 @@ export class FedMember {
     try {
       await this.#server.startStandby({ applicationName: 'folkmoot standby', socketFolder: this.#socket.folder });
       this.#refused.forget();
+      // It may have started without some, which then are pending.
+      if (hasFailed) this.#settings.forget();
     } catch (error) {
       if (this.#refused.mayPass(error, this.#link.clock.monotonic_ms())) this.#starts -= 1;
       throw error;

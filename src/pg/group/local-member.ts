@@ -197,7 +197,10 @@ export class LocalMember {
     this.#stallWatch = new StallWatch(server, log);
     this.#retryWatch = new RetryWatch(server, socket);
     this.#slots = new SlotKeeper(server, link);
-    this.#restart = new MemberRestart(server, link, (record) => runner.hasSettingsOf(record));
+    this.#restart = new MemberRestart(server, link, {
+      hasSettingsOf: (record) => runner.hasSettingsOf(record),
+      report: () => this.report(),
+    });
     this.#upkeep = new PrimaryUpkeep(server, link);
     this.#timers = [
       // A server that hangs causes no event.

@@ -4,31 +4,37 @@ import type { GroupAnswer, MemberReport } from './group-calls.ts';
 import type { GroupLink } from './group-link.ts';
 import { GROUP_SECTION, type GroupRecord, isOnlyVoter } from './group-record.ts';
 
-/** Members report every 100 ms, so after one look the gateways send no new reads. */
+/** Longer than a gateway takes to act on a report, and its last read to arrive. */
 const LOOK_MS = 250;
+const ANNOUNCE_MS = 2_000;
 /** As long as a switchover gives transactions. */
 const READS_MS = 5_000;
-const READS = `SELECT FROM pg_stat_activity
+const READS = `SET LOCAL lock_timeout = '1s'; SELECT FROM pg_stat_activity
   WHERE backend_type = 'client backend' AND xact_start IS NOT NULL AND application_name <> 'folkmoot' LIMIT 1`;
+
+interface Member {
+  hasSettingsOf(record: GroupRecord): boolean;
+  report(): MemberReport;
+}
 
 export class MemberRestart {
   readonly #server: LocalServer;
   readonly #link: GroupLink;
-  readonly #hasSettingsOf: (record: GroupRecord) => boolean;
+  readonly #member: Member;
   #isEnding = false;
 
-  constructor(server: LocalServer, link: GroupLink, hasSettingsOf: (record: GroupRecord) => boolean) {
+  constructor(server: LocalServer, link: GroupLink, member: Member) {
     this.#server = server;
     this.#link = link;
-    this.#hasSettingsOf = hasSettingsOf;
+    this.#member = member;
   }
 
-  /** Its part of the member's report, which it overrides. */
+  /** Its part of the member's report, which it overrides. Gateways begin no read on a learner, and let those finish that run. */
   get report(): Partial<Pick<MemberReport, 'role' | 'note' | 'pending'>> {
-    const { pending } = this.#server;
+    const { pending, state } = this.#server;
     return {
       ...(pending.length > 0 && { pending }),
-      ...(this.#isEnding && { role: 'down', note: 'restarting for new settings' }),
+      ...(this.#isEnding && { role: state === 'standby' ? 'learner' : 'down', note: 'restarting for new settings' }),
     };
   }
 
@@ -68,17 +74,20 @@ export class MemberRestart {
   get #isReady(): boolean {
     const { record } = this.#link;
     const isRunning = this.#server.state === 'standby' || this.#server.state === 'primary';
-    return isRunning && !this.#isEnding && record?.phase === 'serving' && this.#hasSettingsOf(record);
+    return isRunning && !this.#isEnding && record?.phase === 'serving' && this.#member.hasSettingsOf(record);
   }
 
   async #endStandby(epoch: number): Promise<void> {
-    const { clock } = this.#link;
+    const link = this.#link;
+    const { clock } = link;
+    const call = { type: 'report', report: this.#member.report() } as const;
+    await Promise.all(link.gatewayNodes().map((node) => link.isAlive(node) && link.ask(node, call, ANNOUNCE_MS)));
     const end_ms = clock.monotonic_ms() + READS_MS;
     // An election needs this server, and may make it the primary.
     const isSpare = (): boolean =>
       this.#link.record?.epoch === epoch && this.#link.record.phase === 'serving' && this.#server.state === 'standby';
     do await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
-    while (isSpare() && clock.monotonic_ms() < end_ms && (await this.#server.query(READS)).length > 0);
+    while (isSpare() && clock.monotonic_ms() < end_ms && (await this.#server.query(READS).catch(() => [])).length > 0);
     if (isSpare()) await this.#server.stop('fast');
   }
 }
