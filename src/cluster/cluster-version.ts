@@ -38,6 +38,7 @@ import type { ClusterView } from './view.ts';
  *  - The limits of single Redis databases, which an evictor of 0.6 would ignore, and the settings that were those of one node
  *    (doors/redis/server/setting-names.ts). HOTKEYS for all nodes.
  *  - The trial of a logged batch's parts (doors/cql/rows/large-collections.ts), which a leader of 0.6 would refuse.
+ *  - `pg restart`, whose calls a node of 0.6 would not answer, and the defaults of PostgreSQL that load pg_stat_statements.
  *  - Copysets (placement/copysets.ts), which a metadata leader of 0.6 would neither follow nor keep up to date.
  *  - `user doors` for one door, which a node of 0.6 would not enforce. ACL SETUSER stores `Role.door` also at version 6, since 0.6 keeps
  *    the field, and a user without it would keep all doors for good.

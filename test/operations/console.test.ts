@@ -465,7 +465,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.shows('Ranked by total time', 'SELECT id FROM shop.carts WHERE id = ?');
     if (!nodesFindPostgres) return;
     await ui.button('SQL').click();
-    await ui.shows('Ranked by total time', 'does not count its statements');
+    await ui.shows('Ranked by total time', 'SELECT pg_sleep($1)');
   });
 
   test('has a page for each node, and addresses with which clients connect', async () => {

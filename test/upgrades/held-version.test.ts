@@ -4,6 +4,7 @@ import { OPTIONS } from '../../src/base/options.ts';
 import { NEWEST_VERSION } from '../../src/cluster/cluster-version.ts';
 import { readIdentity } from '../../src/cluster/membership/identity.ts';
 import { RealDisk } from '../../src/node/system/real-disk.ts';
+import { hasPostgres } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 
 import {
@@ -84,6 +85,10 @@ describe.skipIf(!hasRelease)(`a cluster of 0.6${needsRelease}`, () => {
       await expect(redis.config('SET', 'db2-maxmemory', '1gb')).rejects.toThrow(/held at 6/);
       expect(await redis.config('SET', 'slowlog-max-len', '64')).toBe('OK');
     });
+  });
+
+  test.runIf(hasPostgres)('refuses to restart the PostgreSQL servers', async () => {
+    expect(await command(THIS_BUILD, member(1), 'pg', 'restart')).toMatchObject(refusal(/held at 6/));
   });
 
   test('returns to 0.6 with all data, and its backup goes on', async () => {
