@@ -200,6 +200,31 @@ describe('keys and rows', () => {
 });
 
 describe('SQL', () => {
+  test.skipIf(!hasPostgres)(`a DELETE is undone to the instant before it${needsPostgres}`, async () => {
+    const target = mkdtempSync(join(folder, 't'));
+    const node = await startBackupNode('on', { 'backup-to': target, 'seal-every-ms': 3_000 });
+    const sealed_ms = async (): Promise<number> => (await (await openRepository({ target })).findSeal()).time_ms;
+    const hasSealAfter = (time_ms: number) => async () => (await sealed_ms().catch(() => 0)) > time_ms;
+    const client = await sqlSession(node);
+    await client.query('CREATE TABLE orders (n int)');
+    await expect.poll(hasSealAfter(Date.now()), WAIT).toBe(true);
+    for (let n = 0; n < 50; n += 1) await client.query('INSERT INTO orders VALUES ($1)', [n]);
+    const [{ time }] = (await client.query('SELECT now()::text AS time')).rows;
+    await client.query('DELETE FROM orders');
+    await expect.poll(hasSealAfter(Date.now()), WAIT).toBe(true);
+    const result = await folkmoot(
+      'restore',
+      target,
+      '--database=postgres',
+      '--as=undone',
+      `--time=${time}`,
+      node.hostFlag,
+    );
+    expect(result).toMatchObject({ code: 0, stdout: expect.not.stringContaining('warning') });
+    const undone = await sqlSession({ ...node, sql: { ...node.sql, database: 'undone' } });
+    expect((await undone.query('SELECT FROM orders')).rowCount).toBe(50);
+  });
+
   test.skipIf(!hasPostgres)(
     `a database is restored whose constraint needs its search_path${needsPostgres}`,
     async () => {

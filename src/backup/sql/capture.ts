@@ -13,7 +13,8 @@ import type { LogEnd, SqlDetail } from './detail.ts';
 import { LogCopy } from './log-copy.ts';
 
 export interface SqlOptions {
-  readonly link: Asker;
+  /** A restore of one database asks for the version. */
+  readonly link: Asker & { readonly clusterVersion?: number };
   readonly repository: Repository;
   readonly report: Report;
   readonly signal: AbortSignal;

@@ -5,12 +5,12 @@ import { type Asker, unavailable } from '../../cluster/backup/messages.ts';
 import type { GroupsState, SqlMarks } from '../../pg/backup/calls.ts';
 import { addressed } from '../../pg/group/group-calls.ts';
 import { FIRST_GROUP, type GroupId } from '../../pg/group/group-record.ts';
-import { checkCovered } from '../covered-time.ts';
 import { sideBySide } from '../repository/target.ts';
 import type { Seal, SealPart } from '../repository/types.ts';
 import type { SqlCapture, SqlRestore } from '../sql-part.ts';
 import { askSql } from './ask.ts';
 import { GroupCapture, type SqlOptions } from './capture.ts';
+import { findMoment } from './database-moment.ts';
 import { groupsIn, partName, sqlPartOf } from './detail.ts';
 import { GroupRestore } from './restore.ts';
 
@@ -110,26 +110,11 @@ export class PostgresRestore implements SqlRestore {
   }
 
   /** One database, into the first group of a cluster that goes on serving. */
-  async restoreDatabase(name: string, as: string, time_ms?: number, isDryRun = false): Promise<void> {
-    const { repository, link, report } = this.options;
-    const seal = await repository.findSeal(time_ms, (line) => report(`warning: ${line}`));
-    checkCovered(time_ms, seal);
-    const lineage = await repository.lineage(seal);
-    const last = lineage.at(-1);
-    const databasesIn = (part: GroupId) => sqlPartOf(last, part)?.detail.server.databases ?? [];
-    const part = groupsIn(last).find((each) => databasesIn(each).includes(name));
-    if (part === undefined) {
-      const all = [...new Set(groupsIn(last).flatMap(databasesIn))].join(', ');
-      const text = `the backup has no database "${name}" as of ${new Date(seal.time_ms).toISOString()}`;
-      throw new FolkmootError(
-        'NOT_FOUND',
-        text,
-        `It has ${all || 'no SQL'}. Choose an earlier restore point with --time.`,
-      );
-    }
-    if (!isDryRun && (await groupsOf(link)).databases.includes(as))
+  async restoreDatabase(name: string, as: string, time_us?: number, isDryRun = false): Promise<void> {
+    const moment = await findMoment(this.options, name, time_us);
+    if (!isDryRun && (await groupsOf(this.options.link)).databases.includes(as))
       throw new FolkmootError('BAD_REQUEST', `the database "${as}" exists`, 'Choose another name with --as.');
-    await this.#restoreOf(part, FIRST_GROUP).restoreDatabase(seal, lineage, { name, as }, isDryRun);
+    await this.#restoreOf(moment.part, FIRST_GROUP).restoreDatabase(moment, { name, as }, isDryRun);
   }
 
   async #places(lineage: readonly Seal[]): Promise<[part: GroupId, group: GroupId][]> {

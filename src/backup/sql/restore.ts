@@ -9,10 +9,11 @@ import type { GroupId } from '../../pg/group/group-record.ts';
 import { WHY_DISABLED } from '../../pg/server/outside-work.ts';
 import { DEFAULTS_MARK } from '../../postgres-rules/defaults.ts';
 import { megabytes, Progress } from '../progress.ts';
-import type { Seal, SealRef } from '../repository/types.ts';
+import type { Seal } from '../repository/types.ts';
 import type { SqlRestore } from '../sql-part.ts';
 import { askSql } from './ask.ts';
 import type { SqlOptions } from './capture.ts';
+import type { DatabaseMoment } from './database-moment.ts';
 import { bytesOf, type Piece, piecesOf, type SqlDetail, sqlPartOf } from './detail.ts';
 
 const LOOK_MS = 200;
@@ -77,8 +78,7 @@ export class GroupRestore implements SqlRestore {
 
   /** One database, beside those of a cluster that goes on serving. */
   async restoreDatabase(
-    seal: SealRef,
-    lineage: readonly Seal[],
+    { time_ms, chain, lineage, lastCommit }: DatabaseMoment,
     { name, as }: { name: string; as: string },
     isDryRun: boolean,
   ): Promise<void> {
@@ -88,15 +88,15 @@ export class GroupRestore implements SqlRestore {
     }
     const detail = sqlPartOf(lineage.at(-1), this.#part)?.detail;
     assert(detail !== undefined, 'the group that has the database is in the backup');
-    const subject = `database "${name}" as of ${new Date(seal.time_ms).toISOString()}`;
+    const subject = `database "${name}" as of ${new Date(time_ms).toISOString()}`;
     const pieces = piecesOf(lineage, this.#part);
     if (isDryRun) {
       report(`would restore the ${subject} into "${as}", after recovering ${megabytes(bytesOf(pieces))} of SQL`);
       return;
     }
     report(`restoring the ${subject}`);
-    const plan = { ...planOf(detail, pieces), database: { name, as } };
-    await repository.whileReading(seal.chain, async () => this.#recover((await this.#serving()).primary, plan, pieces));
+    const plan = { ...planOf(detail, pieces), database: { name, as }, lastCommit: lastCommit?.toString() };
+    await repository.whileReading(chain, async () => this.#recover((await this.#serving()).primary, plan, pieces));
     report(`restored the ${subject} into "${as}"`);
   }
 

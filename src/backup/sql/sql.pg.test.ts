@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { type Asker, NO_DATA } from '../../cluster/backup/messages.ts';
+import { NO_DATA } from '../../cluster/backup/messages.ts';
 import type { SqlHandlers } from '../../pg/backup/calls.ts';
 import { CaptureService } from '../../pg/backup/capture-service.ts';
 import { RestoreService } from '../../pg/backup/restore-service.ts';
@@ -21,6 +21,7 @@ import {
 import type { PostgresServer } from '../../pg/server/postgres-server.ts';
 import { openRepository } from '../repository/repository.ts';
 import type { Seal } from '../repository/types.ts';
+import type { SqlOptions } from './capture.ts';
 import { PostgresCapture, PostgresRestore } from './groups.ts';
 
 async function backupOf(first: PostgresServer, folder: string) {
@@ -48,7 +49,8 @@ async function backupOf(first: PostgresServer, folder: string) {
       hooks.before(name, args);
       return handlers[name](args, data);
     },
-  } as Asker;
+    clusterVersion: 7,
+  } as unknown as SqlOptions['link'];
   const repository = await openRepository({ target: join(folder, 'backups') }, { create: true });
   const writer = await repository.openWriter('one');
   const reports: string[] = [];
@@ -66,6 +68,7 @@ async function backupOf(first: PostgresServer, folder: string) {
   return {
     hooks,
     restore: new PostgresRestore(options),
+    warnings: () => reports.filter((line) => line.startsWith('warning')),
     recopies: () => reports.filter((line) => line.startsWith('copying SQL again')),
     async failOverTo(next: PostgresServer) {
       await server.fence();
@@ -124,6 +127,40 @@ describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, (
     expect(sent.slice(0, 5)).toEqual([0, 1, 2, 2, 3]);
     expect(await b.query('SELECT array_agg(n ORDER BY n) FROM public.t', 'Was "So"')).toEqual([['{1,2,3,4}']]);
     await expect(backup.restore.restoreDatabase('postgres', 'Was "So"')).rejects.toThrow('exists');
+  });
+
+  test('restore a database to any instant between two seals, across a failover and up to its DROP', async () => {
+    const a = await rig.primary('a');
+    await a.query('CREATE DATABASE shop');
+    await a.query('CREATE TABLE public.t (n int, filler text)', 'shop');
+    const b = await rig.standby('b', a);
+    const backup = await backupOf(a, rig.folder);
+    await backup.seal(Date.now());
+    const now_us = async (server: PostgresServer) =>
+      Number(await oneValue(server, 'SELECT (extract(epoch FROM clock_timestamp()) * 1e6)::bigint'));
+    const instants = [await now_us(a)];
+    // The records of rows, and the commits with their subtransactions, reach over several pages.
+    const insert = async (server: PostgresServer, n: number): Promise<void> => {
+      const row = `INSERT INTO public.t SELECT ${n}, string_agg(md5(g::text), '') FROM generate_series(1, i % 100) g`;
+      const loop = `FOR i IN 1..3000 LOOP BEGIN ${row}; EXCEPTION WHEN OTHERS THEN RAISE; END; END LOOP`;
+      await server.query(`DO $$ BEGIN ${loop}; END $$`, 'shop');
+      instants.push(await now_us(server));
+    };
+    await insert(a, 1);
+    await a.query('SELECT pg_switch_wal()');
+    await insert(a, 2);
+    await until(async () => (await b.query('SELECT max(n) FROM public.t', 'shop').catch(() => []))[0]?.[0] === '2');
+    await backup.failOverTo(b);
+    await insert(b, 3);
+    await b.query('DROP DATABASE shop WITH (FORCE)');
+    await backup.seal(Date.now());
+    for (const [n, time_us] of instants.entries()) {
+      await backup.restore.restoreDatabase('shop', `at${n}`, time_us);
+      expect(await b.query('SELECT count(*) FROM public.t', `at${n}`)).toEqual([[String(3_000 * n)]]);
+    }
+    expect(backup.warnings()).toEqual([]);
+    await backup.restore.restoreDatabase('postgres', 'late', await now_us(b), true);
+    expect(backup.warnings()).toEqual([expect.stringContaining('the log in the backup ends there')]);
   });
 
   test('have the databases of the mark, and give none a name that another group has', async () => {

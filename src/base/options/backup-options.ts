@@ -77,7 +77,7 @@ export const BACKUP_OPTIONS = {
     ...TEXT,
     placeholder: 'TIME',
     description:
-      'The time to restore to, such as 2026-03-01T14:30:00Z. The last restore point at or before that time is used.',
+      'The time to restore to, such as 2026-03-01T14:30:00Z. The last restore point at or before that time is used. With --database, the restore has every commit up to that instant.',
   },
   keyspace: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore only this CQL keyspace.' },
   database: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore only this SQL database.' },

@@ -18,8 +18,10 @@ export async function restoreBackup({ argument, options, print }: CommandContext
   const link = await openLink(options, signal);
   const sql = new PostgresRestore({ link, repository, signal, report: print });
   const { scratch, 'dry-run': isDryRun } = options;
-  if (selection.kind === 'database') await sql.restoreDatabase(selection.name, selection.as, time_ms, isDryRun);
-  else {
+  if (selection.kind === 'database') {
+    const time_us = options.time === undefined ? undefined : parseTime_us(options.time);
+    await sql.restoreDatabase(selection.name, selection.as, time_us, isDryRun);
+  } else {
     const common = { link, repository, selection, time_ms, signal, scratch, isDryRun, report: print };
     await restore({ ...common, sql: options['without-sql'] ? undefined : sql });
   }
@@ -70,6 +72,12 @@ export function parseTime(text: string): number {
     `--time is "${text}", which is not a time with a zone`,
     'Write 2026-03-01T14:30:00Z or 2026-03-01T16:30+02:00.',
   );
+}
+
+/** SQL prints times with microseconds, and a commit may lie within the last millisecond. */
+function parseTime_us(text: string): number {
+  const [, digits = ''] = /\.\d{3}(\d{1,3})/.exec(text) ?? [];
+  return parseTime(text) * 1_000 + Number(digits.padEnd(3, '0'));
 }
 
 function invalid(text: string, cure: string): FolkmootError {

@@ -93,6 +93,8 @@ const recoveryPlan = recordOf({
   bytes: finite,
   /** Only this database is wanted, beside those that the group has. */
   database: optional(recordOf({ name: text, as: text })),
+  /** Recovery stops behind the commit that begins at this LSN, and not at the restore point. From cluster version 7 on. */
+  lastCommit: optional(text),
 });
 export type RecoveryPlan = TypeOf<typeof recoveryPlan>;
 

@@ -1,5 +1,5 @@
 /**
- * Unpacks a backup beside the node's own server, and has PostgreSQL recover it to the restore point. PostgreSQL fails if the
+ * Unpacks a backup beside the node's own server, and has PostgreSQL recover it to the restore point, or to a commit before that. PostgreSQL fails if the
  * log ends before that point, so what starts is whole.
  */
 import { randomUUID } from 'node:crypto';
@@ -9,6 +9,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { isThere } from '../../base/absence.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { formatLsn } from '../../postgres-rules/lsn.ts';
 import { ownParameters } from '../../postgres-rules/own-session.ts';
 import { Unpacker } from '../server/base-backup.ts';
 import { Configuration, replaceFile } from '../server/configuration.ts';
@@ -141,7 +142,7 @@ export class Recovery {
 
   /** Gives the arguments of the program `postgres`. */
   async #configure(clusterName: string): Promise<string[]> {
-    const { server, restorePoint } = this.#plan;
+    const { server, restorePoint, lastCommit } = this.#plan;
     const { binaries, user } = this.#place;
     const { data } = this.#folders;
     await replaceFile(join(data, 'recovery.signal'), '', user);
@@ -150,7 +151,8 @@ export class Recovery {
     const configuration = await Configuration.open(this.#folders, user, clusterName, binaries);
     await configuration.setUsers(server.recoverySettings, true);
     await configuration.cleanAutomatic();
-    const target = [`recovery_target_timeline=${server.timeline}`, `recovery_target_name=${restorePoint}`];
+    const stop = lastCommit === undefined ? `name=${restorePoint}` : `lsn=${formatLsn(BigInt(lastCommit))}`;
+    const target = [`recovery_target_timeline=${server.timeline}`, `recovery_target_${stop}`];
     return [...configuration.arguments(), ...[...SETTINGS, ...target].flatMap((setting) => ['-c', setting])];
   }
 
