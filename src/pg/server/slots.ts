@@ -18,6 +18,9 @@ export const IS_INVALID = "wal_status = 'lost' OR to_jsonb(s) ->> 'invalidation_
 /** From version 19 on, the first logical slot raises the level in effect, while the setting stays `replica`. */
 export const WAL_LEVEL = "coalesce(current_setting('effective_wal_level', true), current_setting('wal_level'))";
 
+/** REPACK (CONCURRENTLY) raises the level by a temporary slot. Slots for members would restart all their receivers, twice. */
+const HAS_LASTING_SLOT = "EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary)";
+
 /**
  * A standby keeps its copy of a slot only once the consumer has passed a newer record of the running transactions. PostgreSQL writes
  * one by itself at most every 15 seconds.
@@ -50,12 +53,12 @@ export async function logicalSlots(sessions: Sessions): Promise<Slot[]> {
 
 /** For a primary of `SLOT_COPIES_SINCE` or newer. Resolves with those that it has: none without logical decoding. */
 export async function keepMemberSlots(sessions: Sessions, names: readonly string[]): Promise<string[]> {
-  const [[level, free] = []] = await ask(
+  const [[isDecoding, free] = []] = await ask(
     sessions,
-    `SELECT ${WAL_LEVEL},
+    `SELECT current_setting('wal_level') = 'logical' OR ${HAS_LASTING_SLOT},
     current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots)`,
   );
-  const wanted = level === 'logical' ? names : [];
+  const wanted = isDecoding === 't' ? names : [];
   const rows = await ask(
     sessions,
     `SELECT slot_name, active,
