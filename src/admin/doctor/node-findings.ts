@@ -120,7 +120,7 @@ export function* machineFindings({ status, vitals, now_ms }: Checkup): Iterable<
         node,
         problem: `the certificate of ${name} ${days < 0 ? 'has expired' : `expires within ${days + 1} days`}`,
         effect: 'Without a valid one, neither clients nor other nodes can connect.',
-        cure: 'Run "folkmoot cert" again in its folder and copy the new files to the node, which reloads them.',
+        cure: 'Run "folkmoot cert" again in its folder and copy the new files to the node, which reloads them. If it has a doors.crt, check the end of that too.',
       };
     }
   }

@@ -17,24 +17,32 @@ import { RevocationList } from './revocation-list.ts';
 import { isRevoked, REVOKED_FILE, type Revocations, readRevocations } from './revocations.ts';
 
 const FILES = ['ca.crt', 'node.crt', 'node.key', 'peers.key'] as const;
+/** Optional: what the doors show in place of the node's certificate. */
+const DOOR_FILES = ['doors.crt', 'doors.key'] as const;
 const LOOK_INTERVAL_MS = 2_000;
 const DAY_MS = 86_400_000;
 /** From then on a log line a day says that the certificates end, which those of one `folkmoot cert` do on all nodes at once. */
 const WARNING_DAYS = 30;
 /** How long a replaced `peers.key` still counts: the time that an operator has to bring the new one to every node. */
 const KEY_OVERLAP_MS = 3_600_000;
+const RENEWAL = 'run `folkmoot cert` again in its folder, or renew doors.crt if that ends first';
 const SERVER_AND_CLIENT = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 
-export interface NodeCertificates {
-  readonly ca: Buffer;
+interface KeyPair {
   readonly certificate: Buffer;
   readonly key: Buffer;
+}
+
+export interface NodeCertificates extends KeyPair {
+  readonly ca: Buffer;
   /** Seals the datagrams of liveness; the same on all nodes of the cluster. */
   readonly peersKey: Buffer;
   readonly revocations: Revocations;
   /** Null where clients are not asked for certificates. */
   readonly clientAuthority: ClientAuthority | null;
-  /** The end of the node's certificate or the authority's, whichever comes first. */
+  /** The node's own, unless the folder has `DOOR_FILES`. */
+  readonly ofDoors: KeyPair;
+  /** The end of the node's certificate, the authority's or the doors', whichever comes first. */
   readonly expires: Date;
 }
 
@@ -44,7 +52,7 @@ export class CertificateFiles {
   readonly #defaultPeersKey: () => string;
   #current: NodeCertificates;
   #stamp: string;
-  #server: TlsContext;
+  #servers: ServerContexts;
   #forming: TlsContext | undefined;
   #timer: Timer | null = null;
   #warnedOf_days = Number.POSITIVE_INFINITY;
@@ -59,16 +67,20 @@ export class CertificateFiles {
     this.#log = logger;
     this.#stamp = stampOf(folder);
     this.#current = readCertificates(folder, defaultPeersKey);
-    this.#server = doorContext(this.#current);
+    this.#servers = serverContexts(this.#current);
   }
 
   get current(): NodeCertificates {
     return this.#current;
   }
 
-  /** For connections of clients: they see this node's certificate. */
   get doorContext(): TlsContext {
-    return this.#server;
+    return this.#servers.doors;
+  }
+
+  /** It always shows the node's certificate, since commands and other nodes verify it by `ca.crt`. */
+  get adminContext(): TlsContext {
+    return this.#servers.admin;
   }
 
   /** For the admin port of a node that waits for its cluster: it verifies clients by the nodes' own authority. */
@@ -115,13 +127,13 @@ export class CertificateFiles {
     if (days < 0) {
       this.#log.error(
         { expires: expires.toISOString() },
-        'the certificate of this node has expired, so new connections fail: run `folkmoot cert` again in its folder',
+        `the certificate of this node has expired, so new connections fail: ${RENEWAL}`,
       );
       return;
     }
     this.#log.warn(
       { expires: expires.toISOString(), days },
-      'the certificate of this node ends soon, and with it every connection: run `folkmoot cert` again in its folder',
+      `the certificate of this node ends soon, and with it every connection: ${RENEWAL}`,
     );
   }
 
@@ -136,7 +148,7 @@ export class CertificateFiles {
       // Whatever comes of it: the same files are not read again and again.
       this.#stamp = stamp;
       const read = readCertificates(this.#folder, this.#defaultPeersKey);
-      this.#server = doorContext(read);
+      this.#servers = serverContexts(read);
       this.#forming = undefined;
       if (!read.peersKey.equals(this.#current.peersKey)) this.#earlierKeys.set(this.seal.key, now_ms + KEY_OVERLAP_MS);
       this.#current = read;
@@ -149,12 +161,13 @@ export class CertificateFiles {
   }
 }
 
-function doorContext({ certificate, key, clientAuthority }: NodeCertificates): TlsContext {
-  return new TlsContext({
-    certificate,
-    key,
-    trusted: clientAuthority ? Buffer.from(clientAuthority.trusted.join('')) : undefined,
-  });
+type ServerContexts = Readonly<Record<'doors' | 'admin', TlsContext>>;
+
+function serverContexts(certificates: NodeCertificates): ServerContexts {
+  const { clientAuthority, ofDoors } = certificates;
+  const trusted = clientAuthority ? Buffer.from(clientAuthority.trusted.join('')) : undefined;
+  const showing = ({ certificate, key }: KeyPair): TlsContext => new TlsContext({ certificate, key, trusted });
+  return { doors: showing(ofDoors), admin: showing(certificates) };
 }
 
 /** The other side is verified by the nodes' own authority. */
@@ -163,7 +176,7 @@ export function nodesContext({ certificate, key, ca }: NodeCertificates): TlsCon
 }
 
 function stampOf(folder: string): string {
-  return [...FILES, REVOKED_FILE, CLIENT_CA_FILE, CLIENT_CRL_FILE]
+  return [...FILES, ...DOOR_FILES, REVOKED_FILE, CLIENT_CA_FILE, CLIENT_CRL_FILE]
     .map((name) => {
       try {
         // Also moved by chown and chmod, which mend a file that could not be read.
@@ -207,20 +220,7 @@ export function readCertificates(folder: string, defaultPeersKey = (): string =>
         'Check the clock of this machine.',
       );
   }
-  let isPair = false;
-  try {
-    isPair = createPublicKey(createPrivateKey(key)).equals(own.publicKey);
-  } catch (error) {
-    throw unusable(
-      `${join(folder, 'node.key')} is not a private key: ${messageOf(error)}`,
-      'Put back what `folkmoot cert` has made.',
-    );
-  }
-  if (!isPair)
-    throw unusable(
-      `${join(folder, 'node.key')} does not belong to node.crt`,
-      'Take both from the same `folkmoot cert`.',
-    );
+  checkPair(folder, 'node', own, key, 'Take both from the same `folkmoot cert`.');
   if (!isOfNode(own.toLegacyObject())) {
     throw unusable(
       `${join(folder, 'node.crt')} is not the certificate of a node`,
@@ -245,8 +245,31 @@ export function readCertificates(folder: string, defaultPeersKey = (): string =>
   if (isRevoked(own.toLegacyObject(), revocations)) {
     throw unusable(`${join(folder, 'node.crt')} is revoked`, 'Make a new one with `folkmoot cert --hosts=...`.');
   }
-  const expires = new Date(endOf(chain));
-  return { ca, certificate, key, peersKey: secret, revocations, expires, clientAuthority: readClientAuthority(folder) };
+  const { ofDoors = { certificate, key }, shown = [] } = readOfDoors(folder) ?? {};
+  const expires = new Date(endOf([...chain, ...shown]));
+  const clientAuthority = readClientAuthority(folder);
+  return { ca, certificate, key, ofDoors, peersKey: secret, revocations, expires, clientAuthority };
+}
+
+/** Only clients verify it. One that has expired is reported, but must not keep the node from replicating. */
+function readOfDoors(folder: string): { ofDoors: KeyPair; shown: X509Certificate[] } | undefined {
+  if (!DOOR_FILES.some((name) => existsSync(join(folder, name)))) return undefined;
+  const cure = 'Put the certificate with its intermediates into doors.crt and its key into doors.key, or remove both.';
+  const [certificate, key] = DOOR_FILES.map((name) => readIn(folder, name, cure)) as [Buffer, Buffer];
+  const [own] = parseCertificates(folder, 'doors.crt', certificate) as [X509Certificate];
+  checkPair(folder, 'doors', own, key, cure);
+  return { ofDoors: { certificate, key }, shown: [own] };
+}
+
+function checkPair(folder: string, name: string, own: X509Certificate, key: Buffer, cure: string): void {
+  const path = join(folder, `${name}.key`);
+  let isPair = false;
+  try {
+    isPair = createPublicKey(createPrivateKey(key)).equals(own.publicKey);
+  } catch (error) {
+    throw unusable(`${path} is not a private key: ${messageOf(error)}`, cure);
+  }
+  if (!isPair) throw unusable(`${path} does not belong to ${name}.crt`, cure);
 }
 
 function readClientAuthority(folder: string): ClientAuthority | null {
@@ -266,15 +289,11 @@ function readClientAuthority(folder: string): ClientAuthority | null {
   }
 }
 
-function readIn(folder: string, name: string): Buffer {
+function readIn(folder: string, name: string, cure = 'Set --tls-dir to a folder of `folkmoot cert`.'): Buffer {
   try {
     return readFileSync(join(folder, name));
   } catch (error) {
-    throw unusable(
-      `cannot read ${join(folder, name)}: ${messageOf(error)}`,
-      'Set --tls-dir to a folder of `folkmoot cert`.',
-      error,
-    );
+    throw unusable(`cannot read ${join(folder, name)}: ${messageOf(error)}`, cure, error);
   }
 }
 

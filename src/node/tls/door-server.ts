@@ -36,6 +36,7 @@ export function doorServerFactory(
   const listen: SocketServerFactory = (options, onSocket) =>
     createServer(options, gate === undefined ? onSocket : (socket) => gate(socket, onSocket));
   if (certificates === null) return listen;
+  const isAdmin = asksForClusterCertificate !== undefined;
   const lobby = new Lobby<Socket>();
   return (options, onOpen) =>
     listen(options, (socket) => {
@@ -56,7 +57,8 @@ export function doorServerFactory(
         socket.unshift(first);
         if (first[0] === TLS_HANDSHAKE)
           secure(socket, certificates, deadline, onSocket, {
-            needsNodeTls: asksForClusterCertificate !== undefined,
+            needsNodeTls: isAdmin,
+            isAdmin,
             ofCluster: asksForClusterCertificate?.() ?? false,
           });
         else if (isRequired) {
@@ -94,10 +96,15 @@ function secure(
   certificates: CertificateFiles,
   deadline: NodeJS.Timeout,
   onSocket: (socket: Socket) => void,
-  { ofCluster = false, ...acceptance }: Acceptance & { readonly ofCluster?: boolean },
+  {
+    ofCluster = false,
+    isAdmin = false,
+    ...acceptance
+  }: Acceptance & { readonly ofCluster?: boolean; readonly isAdmin?: boolean },
 ): void {
   const { revocations } = certificates.current;
-  const context = ofCluster ? certificates.formingContext : certificates.doorContext;
+  const ofPort = isAdmin ? certificates.adminContext : certificates.doorContext;
+  const context = ofCluster ? certificates.formingContext : ofPort;
   const secured = acceptTls(socket, context, acceptance, (open, shown) => {
     clearTimeout(deadline);
     open.off('error', ignore);
