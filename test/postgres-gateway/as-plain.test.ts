@@ -1,6 +1,7 @@
 /** Programs that pass on plain PostgreSQL pass under default pooling. Environment: DIFFERENTIAL_SEED draws other sessions. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -256,6 +257,35 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
     expect(await ask('SHOW synchronous_commit')).toEqual([['SHOW', [{ synchronous_commit: 'on' }]]]);
     await client.query("CREATE FUNCTION quick() RETURNS void LANGUAGE sql AS 'SET LOCAL synchronous_commit = off'");
     expect(heard).toEqual([]);
+  });
+
+  test('a role that asks for it finds the address of each client in a setting, on a backend that they share', async () => {
+    primary.sql(`CREATE ROLE audited LOGIN; ALTER ROLE audited SET folkmoot.pool_size = 1;
+      ALTER ROLE audited SET folkmoot.client_addr = ''`);
+    const addresses = ['127.0.0.7', '127.0.0.8'];
+    const open = async (user: string, localAddress: string) => {
+      const socket = new Socket();
+      const dial = socket.connect.bind(socket);
+      Object.assign(socket, { connect: (port: number, host: string) => dial({ port, host, localAddress }) });
+      const client = new pg.Client({
+        host: '127.0.0.1',
+        port: door.port,
+        user,
+        database: 'postgres',
+        stream: () => socket,
+      });
+      onTestFinished(() => client.end());
+      await client.connect();
+      return client;
+    };
+    const addressOf = async (client: pg.Client) =>
+      (await client.query("SELECT current_setting('folkmoot.client_addr', true) AS address")).rows[0].address;
+    const clients = await Promise.all(addresses.map((address) => open('audited', address)));
+    for (const sql of ['SELECT 1', "SET work_mem = '5MB'", 'RESET ALL', 'DISCARD ALL']) {
+      for (const client of clients) await client.query(sql);
+      expect(await Promise.all(clients.map(addressOf)), sql).toEqual(addresses);
+    }
+    expect(await addressOf(await open('postgres', '127.0.0.7'))).toBe(null);
   });
 
   test('a notification has the process id that its sender knows, also when the backend changes hands', async () => {

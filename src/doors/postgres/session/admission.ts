@@ -8,6 +8,7 @@ import type { PoolKind } from '../pool/kinds.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import type { Line } from '../pool/questions.ts';
 import type { Revocations } from '../roles/revocations.ts';
+import { CLIENT_ADDRESS } from '../sql/own-settings.ts';
 
 export interface Admission {
   /** Also when the role or the database is not there, which PostgreSQL is left to say. */
@@ -22,6 +23,8 @@ export interface Admission {
   readonly configuredAt: string;
   /** From PostgreSQL 17 on, an event trigger can run at the start of each backend. */
   readonly hasLoginTrigger: boolean;
+  /** The role or the database sets `CLIENT_ADDRESS` to an empty text. */
+  readonly wantsAddress: boolean;
 }
 
 export interface Applicant {
@@ -128,11 +131,13 @@ const ADMISSION = `SELECT has_database_privilege(r.oid, d.oid, 'CONNECT'), CASE 
       ARRAY(WITH RECURSIVE groups(id, version) AS (SELECT r.oid, r.xmin UNION
           SELECT m.roleid, m.xmin FROM pg_auth_members m JOIN groups ON m.member = groups.id)
         SELECT version FROM groups)), 0), NOT d.datallowconn,
-    pg_conf_load_time(), d.dathasloginevt
+    pg_conf_load_time(), d.dathasloginevt,
+    EXISTS (SELECT FROM pg_db_role_setting s WHERE s.setrole IN (0, r.oid) AND s.setdatabase IN (0, d.oid)
+      AND '${CLIENT_ADDRESS}=' = ANY (s.setconfig))
     FROM (SELECT false AS dathasloginevt) older LEFT JOIN pg_authid r ON r.rolname = $1::name
       LEFT JOIN LATERAL (SELECT oid, datconnlimit, datallowconn, dathasloginevt FROM pg_database WHERE datname = $2::name) d ON true`;
 
-function admissionOf([mayConnect, limit, stamp, isClosed, configuredAt, hasLoginTrigger]: readonly (
+function admissionOf([mayConnect, limit, stamp, isClosed, configuredAt, hasLoginTrigger, wantsAddress]: readonly (
   | string
   | null
 )[]): Admission {
@@ -144,5 +149,6 @@ function admissionOf([mayConnect, limit, stamp, isClosed, configuredAt, hasLogin
     stamp: stamp ?? '',
     configuredAt: configuredAt ?? '',
     hasLoginTrigger: hasLoginTrigger === 't',
+    wantsAddress: wantsAddress === 't',
   };
 }

@@ -12,6 +12,7 @@ import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type Origin, originOf } from '../../../base/client-origin.ts';
 import type { Timer } from '../../../base/clock.ts';
+import { plainAddress } from '../../../base/networks.ts';
 import { needsOnlyCertificate, objectionTo, type Login as UserLogin } from '../../../cluster/access/login-rules.ts';
 import { isMd5Answer } from '../../../cluster/access/md5-password.ts';
 import { scramPasswordsOf, sharesSalt } from '../../../cluster/access/overlap.ts';
@@ -60,6 +61,7 @@ import {
   saslContinue,
   saslFinal,
 } from '../protocol/messages.ts';
+import { CLIENT_ADDRESS } from '../sql/own-settings.ts';
 import { READ_ONLY_DEFAULT } from '../sql/read-only.ts';
 import type { Admission, Applicant } from './admission.ts';
 import { ClientSession, type SessionStart } from './client-session.ts';
@@ -520,6 +522,7 @@ export class Login {
     }
     const { user, own } = options;
     const settings = new Map(options.settings);
+    if (admission.wantsAddress) settings.set(CLIENT_ADDRESS, plainAddress(this.#socket.remoteAddress));
     // A server of this port may become the primary, or the primary may be read for lack of standbys.
     if (this.#kind === 'read') settings.set(READ_ONLY_DEFAULT, 'on');
     // From the start, so that RESET ALL does not lift it. But a log-in trigger may write where it finds itself on the primary.

@@ -1,9 +1,11 @@
+import { CLIENT_ADDRESS } from '../sql/own-settings.ts';
 import { createsTemporary } from '../sql/session-state.ts';
 
 /** They say who asks, how long it may take, and what is told of it. */
 const WITHOUT_MEANING = new Set([
   'application_name',
   'client_min_messages',
+  CLIENT_ADDRESS,
   'idle_in_transaction_session_timeout',
   'idle_session_timeout',
   'lock_timeout',

@@ -4,6 +4,8 @@ import type { PoolMode } from '../pool/kinds.ts';
 export const OWN_PREFIX = 'folkmoot.';
 export const POOL_MODE = 'folkmoot.pool_mode';
 export const CAUSAL_READS = 'folkmoot.causal_reads';
+/** Where a role or database sets it to an empty text, each session begins with its client's address in it. */
+export const CLIENT_ADDRESS = 'folkmoot.client_addr';
 /** They count only for a role or a database, and change no answer. */
 export const POOL_LIMITS = ['folkmoot.pool_size', 'folkmoot.server_connections'];
 
