@@ -78,4 +78,16 @@ describe.skipIf(binaries === null)(`the upkeep of a new primary${needsPostgres}`
     await done;
     expect(await server.query('SELECT analyze_count FROM pg_stat_user_tables', 'altered')).toEqual([['1']]);
   });
+
+  test('gives way to an index that is built concurrently on another table, which waits for older snapshots', async () => {
+    const server = await primary();
+    await server.query('CREATE DATABASE shop');
+    await server.query(`${SLOW}; ${rows('other', 0)}`, 'shop');
+    await server.query('ALTER DATABASE shop SET test.delay = 3600');
+    const done = run(server);
+    await until(async () => (await oneValue(server, IS_NAPPING)) === '1');
+    await server.query('ALTER DATABASE shop RESET test.delay');
+    await server.query('CREATE INDEX CONCURRENTLY ON public.other (n)', 'shop');
+    await done;
+  });
 });

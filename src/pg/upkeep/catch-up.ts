@@ -2,7 +2,7 @@
  * Runs what due-tables.ts finds, in the background of a primary that serves.
  *
  *  1. One statement runs at a time, throttled as autovacuum is, and is followed by a rest as long as itself, up to a minute.
- *  2. Like autovacuum it gives way: to whoever waits for its table, or wants to drop, rename or copy its database.
+ *  2. Like autovacuum it gives way: to whoever waits for its table or its snapshot, or wants to drop, rename or copy its database.
  *  3. What was locked, gave way or failed is tried in a few more rounds, and then left to autovacuum.
  */
 import type { Logger } from '../../base/log.ts';
@@ -26,12 +26,16 @@ const PREPARE = `SELECT set_config(name, current_setting('autovacuum_' || name),
   SET synchronous_commit = local; SET lock_timeout = '1s'; SET jit = off; SET client_min_messages = error;
   SELECT pg_backend_pid()`;
 
-/** Whoever needs a database without sessions locks it, and then waits five seconds for them to end. */
+/**
+ * Whoever needs a database without sessions locks it, and then waits five seconds for them to end. CREATE INDEX CONCURRENTLY on any
+ * table waits for the virtual transaction of an ANALYZE, unless that is autovacuum's.
+ */
 function giveWay(pid: number): string {
   return `SELECT CASE WHEN granted THEN pg_terminate_backend(own.pid) ELSE pg_cancel_backend(own.pid) END
     FROM pg_stat_activity own, pg_locks l WHERE own.pid = ${pid} AND own.application_name = '${UPKEEP}' AND CASE WHEN granted
       THEN classid = 'pg_database'::regclass AND objid = own.datid AND mode IN ('ShareLock', 'AccessExclusiveLock')
-      ELSE locktype = 'relation' AND database = own.datid AND own.pid = ANY (pg_blocking_pids(l.pid)) END LIMIT 1`;
+      ELSE (locktype = 'virtualxid' OR locktype = 'relation' AND database = own.datid)
+        AND own.pid = ANY (pg_blocking_pids(l.pid)) END LIMIT 1`;
 }
 
 export interface CatchUpOptions {
