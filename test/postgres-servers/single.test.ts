@@ -6,7 +6,7 @@ import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
-import { BankAndList, pgAt, valueIn } from '../support/postgres-groups.ts';
+import { BankAndList, commandAt, pgAt, valueIn } from '../support/postgres-groups.ts';
 import { connectPostgres, groupOf, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
 test.skipIf(!hasPostgres)(
@@ -109,3 +109,39 @@ test.skipIf(!hasPostgres)(
     expect(load.errors).toEqual([]);
   },
 );
+
+test.skipIf(!hasPostgres)(`no server restarts with a setting that its data has outgrown${needsPostgres}`, async () => {
+  const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' } });
+  onTestFinished(() => cluster.close());
+  const node = await untilGroup(cluster, 'SQL', isWhole);
+  const refusal = async () => {
+    const { code, stdout, stderr } = await commandAt(node, 'pg', 'restart', '--force', '--timeout-ms=10000');
+    expect({ code, stdout }).toEqual({ code: 1, stdout: '' });
+    return stderr;
+  };
+  await pgAt(node, 'set', 'wal_level', 'logical');
+  await pgAt(node, 'set', 'max_prepared_transactions', '5');
+  await pgAt(node, 'restart');
+  await runSql(node, "SELECT pg_create_logical_replication_slot('s' || n, 'pgoutput') FROM generate_series(1, 2) n");
+  await runSql(node, "SELECT pg_replication_origin_create('o' || n) FROM generate_series(1, 3) n");
+  await runSql(node, "SELECT pg_replication_origin_advance(roname, '0/1') FROM pg_replication_origin");
+  await runSql(node, "BEGIN; PREPARE TRANSACTION 'open'");
+
+  await pgAt(node, 'set', 'max_replication_slots', '1');
+  await pgAt(node, 'reset', 'max_prepared_transactions');
+  await pgAt(node, 'reset', 'wal_level');
+  const problems = await refusal();
+  expect(problems).toContain('max_replication_slots = 1 is too low for the replication slots, of which there are 2');
+  expect(problems).toContain('max_prepared_transactions = 0 is too low for the prepared transactions');
+  expect(problems).toContain('wal_level = replica is too low for the logical replication slots');
+
+  await runSql(node, "COMMIT PREPARED 'open'");
+  await runSql(node, 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots');
+  if (Number(await valueIn(node, 'postgres', 'SHOW server_version_num')) >= 180_000)
+    await pgAt(node, 'set', 'max_active_replication_origins', '1');
+  expect(await refusal()).toContain('= 1 is too low for the replication origins');
+
+  await runSql(node, 'SELECT pg_replication_origin_drop(roname) FROM pg_replication_origin');
+  await pgAt(node, 'restart');
+  expect(await valueIn(node, 'postgres', 'SHOW max_replication_slots')).toBe('1');
+});

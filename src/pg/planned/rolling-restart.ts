@@ -1,11 +1,13 @@
 /** One step of `folkmoot pg restart`: asks the servers of a group what is pending, and does what restart-rules.ts decides. */
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { NOTHING_CHANGED, type PlannedOptions } from '../../base/obstacles.ts';
+import { NOTHING_CHANGED, type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { ClusterVersion, versionObstacle } from '../../cluster/cluster-version.ts';
+import { askServer } from '../group/ask-server.ts';
 import { type GroupRecord, hasNode, voterName } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
+import { outgrownSettings } from './outgrown-settings.ts';
 import { PlannedOperations } from './planned-operations.ts';
 import { dueOn, nextRestartStep, type RestartServer, type RestartStep } from './restart-rules.ts';
 
@@ -37,6 +39,9 @@ export async function takeRestartStep(
   const step = nextRestartStep({ primary: record.primary, isFed: record.feed !== undefined, servers, taken });
   if (step.do === 'refuse') throw new FolkmootError('CONFLICT', step.problem, step.cure);
   if (step.do === 'wait' || step.do === 'finish') return step;
+  const outgrown = await outgrownSettings(askServer(group, record.primary, clock)).catch(() => null);
+  if (outgrown === null) return { do: 'wait', why: 'the primary does not tell whether its data fits the new settings' };
+  passObstacles(outgrown, options);
   const planned = new PlannedOperations(group, cluster.rpc, clock);
   if (step.do === 'switchover') {
     await planned.switchover(0, patience_ms, options);
