@@ -259,6 +259,18 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
     expect(heard).toEqual([]);
   });
 
+  test('a password is not sent to PostgreSQL in one request with an EXPLAIN', async () => {
+    const [session] = await several(1, { host: '127.0.0.1', port: door.port, user: 'postgres', database: 'postgres' });
+    const { client } = session as { client: pg.Client };
+    for (const sql of [
+      "CREATE ROLE explained PASSWORD 'secret'",
+      "DO $$ BEGIN CREATE ROLE explained PASSWORD 'secret'; END $$",
+      "CREATE SUBSCRIPTION s CONNECTION 'postgresql://a:secret@127.0.0.1:1/b' PUBLICATION p WITH (connect = false)",
+    ])
+      await expect(client.query(`${sql}; EXPLAIN SELECT 1`), sql).rejects.toMatchObject({ code: '0A000' });
+    await client.query("CREATE TEMP TABLE logins (password text); EXPLAIN SELECT FROM logins WHERE password = 'a'");
+  });
+
   test('a role that asks for it finds the address of each client in a setting, on a backend that they share', async () => {
     primary.sql(`CREATE ROLE audited LOGIN; ALTER ROLE audited SET folkmoot.pool_size = 1;
       ALTER ROLE audited SET folkmoot.client_addr = ''`);

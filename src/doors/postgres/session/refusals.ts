@@ -4,7 +4,7 @@
  */
 import { SHARED_SETTINGS } from '../../../postgres-rules/settings.ts';
 import { POOL_MODE } from '../sql/own-settings.ts';
-import { OWN_DATABASE, OWN_ROLE } from '../sql/statement-effects.ts';
+import { EXPLAINED_PASSWORD, OWN_DATABASE, OWN_ROLE } from '../sql/statement-effects.ts';
 
 export const ROLES_ELSEWHERE = 'roles';
 
@@ -22,6 +22,12 @@ export function refusal(what: string, managed: ReadonlySet<string>): string {
         '55006',
         'the role postgres has to stay a superuser that may log in',
         'The nodes themselves log in as postgres. Give it another password instead.',
+      );
+    case EXPLAINED_PASSWORD:
+      return raise(
+        '0A000',
+        'a request with a password cannot also have an EXPLAIN, since pg_stat_statements may keep its whole text',
+        'Send the EXPLAIN as a request of its own.',
       );
     case POOL_MODE:
       return raise(

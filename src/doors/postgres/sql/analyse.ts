@@ -6,11 +6,19 @@ import { nameAt, scopeOfSet, sessionCommandsOf, settingAt, settingChangedBy } fr
 import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT, usedOnce } from './commit-level.ts';
 import { databasesNamedIn } from './database-names.ts';
 import { leavesOfDynamicSql, leavesOfRunner } from './dynamic-sql.ts';
+import { hasPasswordBesideExplain } from './explained-password.ts';
 import { localFlagOf } from './local-flag.ts';
 import { CAUSAL_READS, flagOf, modeOf, POOL_MODE } from './own-settings.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
 import { createsTemporary, hasLastingSetConfig, Leaves, possibleStateOf } from './session-state.ts';
-import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
+import {
+  type Effects,
+  EXPLAINED_PASSWORD,
+  type MutableEffects,
+  noEffects,
+  OWN_DATABASE,
+  type PinReason,
+} from './statement-effects.ts';
 import { isOfSubscription } from './subscriptions.ts';
 import { hidesWarnings, mayLowerCommits, QUERY_RUNNERS } from './weak-commits.ts';
 
@@ -56,6 +64,7 @@ function effectsIn(statements: Token[][], flags: BoundFlags): MutableEffects {
     analyseStatement(tokens, effects, flags);
     if (effects.functions && !CALLS_NOTHING.test(wordAt(tokens, 0))) effects.callsDefined = true;
   }
+  if (hasPasswordBesideExplain(statements)) effects.refused ||= EXPLAINED_PASSWORD;
   effects.commands = sessionCommandsOf(statements);
   if (effects.boundSettings.length > 0) effects.boundSettings = usedOnce(effects.boundSettings, statements.flat());
   return effects;

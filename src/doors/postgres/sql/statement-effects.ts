@@ -21,6 +21,9 @@ export const OWN_DATABASE = 'database postgres';
 /** As refused: the nodes log in as `postgres`. */
 export const OWN_ROLE = 'role postgres';
 
+/** As refused: the password would be stored with the statistics of the EXPLAIN. */
+export const EXPLAINED_PASSWORD = 'password beside explain';
+
 /** What pg_cancel_backend and pg_terminate_backend ask for. */
 export type Signal = 'cancel' | 'terminate';
 
