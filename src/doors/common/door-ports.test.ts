@@ -58,7 +58,7 @@ test.runIf(process.platform === 'linux').each(['TCP', 'TLS'])('a silent client i
   const options = { clock: new RealClock(), logger: silentLogger, host: '127.0.0.1' };
   if (kind === 'TLS') await makeCertificates({ folder, hosts: [options.host], days: 1 });
   const files = kind === 'TLS' ? new CertificateFiles(join(folder, options.host), silentLogger) : null;
-  const ports = new DoorPorts({ ...options, createServer: doorServerFactory(files, true) });
+  const ports = new DoorPorts({ ...options, keepalive_ms: 200_000, createServer: doorServerFactory(files, true) });
   await ports.listen('cql', 0, (socket) =>
     socket
       .on('error', () => undefined)
@@ -72,7 +72,7 @@ test.runIf(process.platform === 'linux').each(['TCP', 'TLS'])('a silent client i
     return ports.close();
   });
   await once(client, 'data');
-  await expect.poll(() => keepaliveOf(place.port), { timeout: 5_000 }).toBeCloseTo(300, -2);
+  await expect.poll(() => keepaliveOf(place.port), { timeout: 5_000 }).toBeCloseTo(200, -2);
 });
 
 describe.runIf(MAY_HAVE_SOCKET_CALLS)('of 100 clients that arrive at once', () => {
