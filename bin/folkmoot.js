@@ -10,6 +10,6 @@ if (Number.parseInt(process.versions.node, 10) < 26) {
   process.exit(1);
 }
 
-// Beside the code, since who can write to the cache can change what runs; a read-only package does without.
-module.enableCompileCache(fileURLToPath(new URL('../dist/compile-cache', import.meta.url)));
+// Beside the code, since who can write to the cache can change what runs; a read-only package does without, and so does Deno.
+module.enableCompileCache?.(fileURLToPath(new URL('../dist/compile-cache', import.meta.url)));
 await import('../dist/esm/main.js');

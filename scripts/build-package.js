@@ -3,6 +3,7 @@
 // the command and both libraries in few CommonJS files, entries for `import` that lead to them, and the types that they need.
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
@@ -36,7 +37,9 @@ for (const { name, exports } of chunks.filter(({ isEntry, name }) => isEntry && 
 await bundle({ worker: join(dist, 'cluster/liveness/worker.js') }, 'cluster/liveness', 'esm', 'js');
 await bundle({ 'relay-worker': join(dist, 'node/relay-worker.js') }, 'node', 'esm', 'js');
 await bundle({ 'store-worker': join(dist, 'node/store-worker.js') }, 'node', 'esm', 'js');
-write(join(dist, 'cjs/LICENSES.txt'), INLINED.map(licenceOf).join('\n'));
+// koffi has an install script, over which `pnpm add` fails. Its native parts are packages without one, so we depend on those alone.
+await bundle({ koffi: createRequire(import.meta.url).resolve('koffi') }, 'cjs', 'cjs', 'cjs');
+write(join(dist, 'cjs/LICENSES.txt'), [...INLINED, 'koffi'].map(licenceOf).join('\n'));
 await import('./build-console.js');
 copyTypes(['index.d.ts', 'testing/index.d.ts']);
 chmodSync(join(root, 'bin/folkmoot.js'), 0o755);

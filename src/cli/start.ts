@@ -1,6 +1,6 @@
 /** `folkmoot start`: one node of a real cluster, in the foreground. Also what `up`, `demo` and tests start as child processes. */
 
-import { flushCompileCache } from 'node:module';
+import module from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FirstAccess } from '../admin/admin-source.ts';
 import { describeError, FolkmootError, folderError } from '../base/errors.ts';
@@ -168,7 +168,7 @@ async function serve(
   );
   await Promise.race([started, sleep(LOADED_AFTER_MS)]);
   // Node.js would write it only at the exit, which a node may never reach.
-  flushCompileCache();
+  module.flushCompileCache?.();
   // No sooner: once a flag is changed, V8 rejects all cached code, also that of Node.js's own modules in a new thread.
   allowGarbage();
   collectWhenUrgent();

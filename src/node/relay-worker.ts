@@ -3,6 +3,7 @@ import { connect } from 'node:net';
 import { parentPort } from 'node:worker_threads';
 import { LinkDelays } from '../base/link-delays.ts';
 import type { Connection } from '../base/network.ts';
+import { leaveParent } from '../base/parent-port.ts';
 import { DialledTunnel } from '../cluster/transport/tunnel.ts';
 import { type Channel, Multiplexer } from '../pg/relay/multiplexer.ts';
 import type { RelayRequest } from '../pg/relay/relay.ts';
@@ -42,7 +43,7 @@ parentPort?.on('message', (message: ToRelayWorker) => {
   if (message.kind === 'link') dial(message);
   else if (message.kind === 'verdict') awaitingVerdict.shift()?.(message.isAdmitted);
   else if (message.kind === 'end') tunnels.get(message.link)?.destroy();
-  else parentPort?.close();
+  else leaveParent();
 });
 
 function dial({ link, route, socketPath, deadline, credentials, delays }: LinkOrder): void {

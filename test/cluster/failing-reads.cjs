@@ -6,7 +6,7 @@ const Module = require('node:module');
 const load = Module._load;
 Module._load = (name, ...rest) => {
   const loaded = load(name, ...rest);
-  if (name !== 'koffi') return loaded;
+  if (name !== '#koffi') return loaded;
   const funcOf = (library) => (signature) => {
     if (signature.includes('preadv2')) throw new Error('no such function');
     return library.func(signature);

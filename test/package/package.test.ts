@@ -25,7 +25,7 @@ beforeAll(async () => {
   await mkdir(target, { recursive: true });
   await run('tar', ['-xzf', join(folder, packed.filename), '-C', target, '--strip-components=1']);
   const { dependencies } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'));
-  for (const name of [...Object.keys(dependencies), '@types/node', 'undici-types']) {
+  for (const name of [...Object.keys(dependencies), '@koromix', '@types/node', 'undici-types']) {
     const link = join(folder, 'node_modules', name);
     await mkdir(dirname(link), { recursive: true });
     await symlink(join(root, 'node_modules', name), link);
@@ -40,6 +40,14 @@ test('has what its users need, and no more', () => {
   const unwanted = /\.(json|map|ts|tgz|env|jar|class|pyc)$/;
   const wanted = /\.d\.ts$|^(examples\/)?package\.json$|^deploy\/(helm|monitoring)\/.*\.json$/;
   expect(packed.files.filter(({ path }) => unwanted.test(path) && !wanted.test(path))).toEqual([]);
+});
+
+test('nothing that it depends on has an install script, over which pnpm would fail', async () => {
+  const { packages } = JSON.parse(await readFile(join(root, 'package-lock.json'), 'utf8'));
+  const installed = Object.entries<{ dev?: true; hasInstallScript?: true }>(packages).filter(([, { dev }]) => !dev);
+  expect(installed.filter(([, { hasInstallScript }]) => hasInstallScript).map(([path]) => path)).toEqual([]);
+  const { optionalDependencies, devDependencies } = packages[''];
+  expect(new Set(Object.values(optionalDependencies))).toEqual(new Set([devDependencies.koffi]));
 });
 
 test('its examples name the drivers that they import, in the versions that are tested', async () => {

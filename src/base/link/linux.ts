@@ -8,7 +8,8 @@ import { getSystemErrorName } from 'node:util';
 import { assert } from '../assert.ts';
 import { lazyPackage } from '../lazy-package.ts';
 
-export const koffi = lazyPackage<typeof import('koffi')>('koffi');
+/** The build's copy of koffi's JavaScript (scripts/build-package.js). */
+export const koffi = lazyPackage<typeof import('koffi')>('#koffi');
 
 /** Of one call. All processes of a machine share `fs.aio-max-nr`, which is 65,536 by default. */
 export const BATCH_MAX = 128;

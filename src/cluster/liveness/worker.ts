@@ -7,6 +7,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import type { Timer } from '../../base/clock.ts';
 import { LinkDelays } from '../../base/link-delays.ts';
 import { AddressError } from '../../base/network.ts';
+import { leaveParent } from '../../base/parent-port.ts';
 import { everyAligned } from './aligned-timer.ts';
 import { delayedDatagrams } from './delayed-datagrams.ts';
 import { LivenessEngine } from './engine.ts';
@@ -64,7 +65,7 @@ function run(): void {
     else {
       reporter.cancel();
       engine.stop();
-      port.close();
+      leaveParent();
     }
   });
   engine.start().then(
@@ -73,7 +74,7 @@ function run(): void {
       reporter.cancel();
       const code = error instanceof AddressError ? error.code : '';
       post({ kind: 'refused', code, text: error instanceof Error ? error.message : String(error) });
-      port.close();
+      leaveParent();
     },
   );
 }

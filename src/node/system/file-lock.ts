@@ -5,14 +5,12 @@
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { FolkmootError } from '../../base/errors.ts';
-import { lazyPackage } from '../../base/lazy-package.ts';
+import { koffi } from '../../base/link/linux.ts';
 
 const F_OFD_SETLK = 37;
 const F_WRLCK = 1;
 const LOCK_EX = 2;
 const LOCK_NB = 4;
-
-const koffi = lazyPackage<typeof import('koffi')>('koffi');
 
 /** Locks the whole file, which has to be open for writing, for this one `fd`. False when another open file has the lock. */
 export function lockFile(fd: number, path: string): boolean {

@@ -1,7 +1,7 @@
 /** Reads that never wait for the disk, by two system calls of Linux that Node.js lacks. */
 import { fstatSync } from 'node:fs';
 import { constants } from 'node:os';
-import { lazyPackage } from '../../base/lazy-package.ts';
+import { koffi as loadKoffi } from '../../base/link/linux.ts';
 
 const RWF_NOWAIT = 8;
 const Advice = { normal: 0, random: 1, willNeed: 3 } as const;
@@ -41,7 +41,7 @@ export function isMiss(errno: number, descriptor: number, position: number): boo
 }
 
 function load(): PageCache {
-  const koffi = lazyPackage<typeof import('koffi')>('koffi')();
+  const koffi = loadKoffi();
   const libc = koffi.load(null);
   const preadv2 = libc.func('intptr_t preadv2(int, uintptr_t, int, int64_t, int)');
   const advise = libc.func('int posix_fadvise(int, int64_t, int64_t, int)');
