@@ -4,7 +4,8 @@ import { cruise } from 'dependency-cruiser';
 // A layer may import itself and those after it.
 const layers = [
   ['cli'],
-  ['testing', 'transfer'],
+  ['testing'],
+  ['transfer'],
   ['backup'],
   ['node'],
   ['migrations'],

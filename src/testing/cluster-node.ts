@@ -1,10 +1,12 @@
 /** One node of a test cluster, as tests see it. What happens to it is asked of the `Cluster`. */
+import { readFileSync } from 'node:fs';
 import { AdminClient, type AdminLogin } from '../admin/admin-client.ts';
 import { ownPortsOf } from '../base/process-ports.ts';
 import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
 import type { NodePorts } from '../cluster/view.ts';
 import type { NodeAddress } from '../node/launch/addresses.ts';
 import type { ChildNode } from '../node/launch/child-node.ts';
+import { type ClusterUrls, urlsOf } from './urls.ts';
 
 const ADMIN_TIMEOUT_MS = 10_000;
 
@@ -17,6 +19,7 @@ export interface ClusterNode {
   readonly host: string;
   /** Equal on all nodes where the system has more than one loopback address (Linux). */
   readonly ports: NodePorts;
+  readonly urls: ClusterUrls;
   /** undefined while no process runs. */
   readonly pid: number | undefined;
   /** With the option `processes`: the system's ids of those that run, in order. `pid` is then their supervisor. */
@@ -30,10 +33,18 @@ export interface ClusterNode {
   logTail(lines?: number): string;
 }
 
+/** Asks a node of a local cluster. `caFile`: of a cluster with certificates. */
+export function localAdmin(host: string, port: number, caFile: string | undefined): AdminClient {
+  // One of the users that local clusters begin with; asked for where a node is in a network of its own.
+  const login = (): AdminLogin => ({ user: LOCAL_SUPERUSERS[0], password: LOCAL_SUPERUSERS[0] });
+  const ca = caFile === undefined ? undefined : readFileSync(caFile);
+  return new AdminClient({ host, port, ca, login }, ADMIN_TIMEOUT_MS);
+}
+
 /** The node with its process; only the cluster sees this side of it. */
 export class TestNode implements ClusterNode {
   readonly child: ChildNode;
-  readonly #ca: Buffer | undefined;
+  readonly #ca: string | undefined;
   admin: AdminClient;
   id = 0;
   /** Those of all its processes, as last heard. */
@@ -47,8 +58,8 @@ export class TestNode implements ClusterNode {
   /** What a round trip to other nodes takes longer, in ms. */
   readonly delays = new Map<TestNode, number>();
 
-  /** `ca`: of a cluster with certificates. */
-  constructor(child: ChildNode, ca?: Buffer) {
+  /** `ca`: the file of the authority, in a cluster with certificates. */
+  constructor(child: ChildNode, ca?: string) {
     this.child = child;
     this.#ca = ca;
     this.admin = this.#adminClient();
@@ -67,9 +78,11 @@ export class TestNode implements ClusterNode {
   }
 
   #adminClient(port = this.ports.admin): AdminClient {
-    // One of the users that local clusters begin with; asked for where a node is in a network of its own.
-    const login = (): AdminLogin => ({ user: LOCAL_SUPERUSERS[0], password: LOCAL_SUPERUSERS[0] });
-    return new AdminClient({ host: this.host, port, ca: this.#ca, login }, ADMIN_TIMEOUT_MS);
+    return localAdmin(this.host, port, this.#ca);
+  }
+
+  get urls(): ClusterUrls {
+    return urlsOf(this.address, this.#ca);
   }
 
   get address(): NodeAddress {

@@ -2,150 +2,27 @@
  * A cluster of node processes for tests. Nothing in here knows the inside of a node: it starts, signals and asks processes
  * as an operator would, and cuts the network by asking the nodes themselves to refuse each other.
  */
-import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ClusterStatus, TabletStatus } from '../admin/cluster-status.ts';
+import { type ClusterStatus, postgresGroupsOf, type TabletStatus } from '../admin/cluster-status.ts';
 import { FolkmootError } from '../base/errors.ts';
-import type { LogLevel } from '../base/options.ts';
+import { clearRealTimeout, setRealTimeout } from '../base/real-timers.ts';
 import { processesOf } from '../cluster/machines.ts';
 import { slotOfString } from '../doors/redis/protocol/slot.ts';
 import { freeAddresses, type NodeAddress } from '../node/launch/addresses.ts';
 import { ChildNode } from '../node/launch/child-node.ts';
 import { killAll, localNodes } from '../node/launch/local-nodes.ts';
 import { defaultAccount } from '../pg/server/system-user.ts';
+import type { Cluster, ClusterOptions, Snapshot, StartOptions } from './cluster-api.ts';
 import { type ClusterNode, TestNode } from './cluster-node.ts';
+import { poll, type WaitOptions } from './poll.ts';
+import { Snapshots } from './snapshot/snapshots.ts';
+import { hasAllSqlServers } from './sql-servers.ts';
 import { unknownOptionWarnings } from './unknown-options.ts';
+import type { ClusterUrls } from './urls.ts';
 
-export interface ClusterOptions {
-  /** How many nodes; 3 when left out. */
-  readonly nodes?: number;
-  /** How many tablets; 12 when left out. */
-  readonly tablets?: number;
-  /** Where the nodes keep their data, kept after `close`; a temporary folder when left out, removed by `close`. */
-  readonly dataFolder?: string;
-  /** What `logTail` gets to see; `info` when left out. */
-  readonly logLevel?: LogLevel;
-  /** A folder that exists and keeps the nodes' logs, as `node-1.log` and so on; `logTail` has the last lines only. */
-  readonly logFolder?: string;
-  /** Nodes and clients speak TLS, by certificates that are made for this cluster; see `Cluster.ca`. */
-  readonly tls?: boolean;
-  /** Further options of `folkmoot start` by name, such as `{ 'request-timeout-ms': 2_000 }`. */
-  readonly options?: Readonly<Record<string, string | number>>;
-  /** Each node is also a Redis Sentinel, at `ports.sentinel`. */
-  readonly sentinel?: boolean;
-  /** The `--zone` of each node, in order, those that are added later included. */
-  readonly zones?: readonly string[];
-  /** Where nodes are, in order, those that are added later included; free addresses of this machine when left out. */
-  readonly addresses?: readonly NodeAddress[];
-  /** How long nodes may take until they are ready; 30,000 when left out. */
-  readonly startTimeout_ms?: number;
-}
-
-export interface WaitOptions {
-  /** 15,000 when left out. */
-  readonly timeout_ms?: number;
-  /** What is waited for, for the error. */
-  readonly what?: string;
-}
-
-export interface StartOptions {
-  /** False: resolve when the node's ports are bound, without waiting until it serves. */
-  readonly ready?: boolean;
-  /** A command that runs the node's command, for this start only: `['prlimit', '--nofile=256']`. */
-  readonly launcher?: readonly string[];
-}
-
-/** A running cluster and what can be done to it. Methods that take a node wait until it is done. */
-export interface Cluster {
-  /** With `tls`: the file of the certificate that clients have to trust, else undefined. */
-  readonly ca: string | undefined;
-  /** In the order in which they were made. A node stays in the list when it does not run. */
-  readonly nodes: readonly ClusterNode[];
-
-  /**
-   * SIGKILL: the node ends without a word to anyone. With the option `processes`, `only: 'supervisor'` leaves it to the processes to
-   * notice that.
-   */
-  kill(node: ClusterNode, options?: { readonly only?: 'supervisor' }): Promise<void>;
-  /** SIGTERM: the node hands its leadership over and ends. Rejects when it does not end cleanly. */
-  stop(node: ClusterNode): Promise<void>;
-  /** Starts a node that does not run; resolves when it serves, or when its ports are bound with `ready: false`. */
-  start(node: ClusterNode, options?: StartOptions): Promise<void>;
-  /** Stops the node when it runs, and starts it. */
-  restart(node: ClusterNode): Promise<void>;
-  /** Gives nodes that do not run other addresses: the first an unused one, each further node that of the one before it. */
-  changeAddresses(...nodes: readonly ClusterNode[]): void;
-  /** SIGSTOP: the process stands still while its connections stay open. */
-  pause(node: ClusterNode): void;
-  /** SIGCONT. */
-  resume(node: ClusterNode): Promise<void>;
-
-  /**
-   * Cuts the network between the groups, in both directions; nodes in no group keep reaching everybody. Replaces the
-   * partition before it. Clients still reach every node.
-   */
-  partition(...groups: readonly (readonly ClusterNode[])[]): Promise<void>;
-  /** Cuts the network between the nodes of each pair, in both directions. Replaces the partition before it. */
-  disconnect(...pairs: readonly (readonly [ClusterNode, ClusterNode])[]): Promise<void>;
-  /**
-   * Loses what the first node of each pair sends to the second: one direction, and without a word to either, where
-   * `partition` lets both notice at once. Replaces the pairs before it.
-   */
-  lose(...pairs: readonly (readonly [from: ClusterNode, to: ClusterNode])[]): Promise<void>;
-  /** Undoes `partition` and `lose`. */
-  heal(): Promise<void>;
-  /** The wall clock of the node's process jumps, forward or back. It is right again when the node is restarted. */
-  shiftClock(node: ClusterNode, by_ms: number): Promise<void>;
-  /** The node finds no room on its disk, until `false` or a restart. Nothing is really filled. */
-  setDiskFull(node: ClusterNode, isFull: boolean): Promise<void>;
-  /** Each sync of the node's log takes so much longer, until 0 or a restart. Its PostgreSQL server is not slowed. */
-  slowDisk(node: ClusterNode, delay_ms: number): Promise<void>;
-  /**
-   * This share (0 to 1) of the packets that other nodes send to the node is lost, until 0 or a restart: datagrams for good,
-   * while a TCP stream waits for the retransmission.
-   */
-  dropPackets(node: ClusterNode, share: number): Promise<void>;
-  /**
-   * A round trip between the two nodes takes so much longer, half of it in each direction, until 0. It outlasts their restarts
-   * and `heal`. Clients reach both without delay.
-   */
-  delayLink(a: ClusterNode, b: ClusterNode, roundTrip_ms: number): Promise<void>;
-
-  /** The node that leads the tablet of a Redis key; waits while there is none. */
-  leaderOf(key: string, options?: WaitOptions): Promise<ClusterNode>;
-  /** Hands the leadership of the tablet of a Redis key to a node. Rejects when the node cannot take it now. */
-  transfer(key: string, node: ClusterNode): Promise<void>;
-  /** Gives a node a replica of a tablet, or takes it away; resolves when the cluster says that it is so. */
-  changeReplicas(
-    tablet: number,
-    change: { readonly add: ClusterNode } | { readonly remove: ClusterNode },
-    options?: WaitOptions,
-  ): Promise<void>;
-  /** Splits a tablet in the middle, or before `slot`; resolves with the ids of the two that take its place. */
-  split(tablet: number, slot?: number, options?: WaitOptions): Promise<readonly number[]>;
-  /** Merges a tablet with the one that has the next slots; resolves with the id of the one that takes their place. */
-  merge(tablet: number, options?: WaitOptions): Promise<number>;
-  /** The cluster as `node` sees it, or the first node that can be asked. */
-  status(node?: ClusterNode): Promise<ClusterStatus>;
-  /** Asks for the status until `predicate` is true of it; resolves with that status, rejects with TIMED_OUT. */
-  waitFor(
-    predicate: (status: ClusterStatus) => boolean | Promise<boolean>,
-    options?: WaitOptions,
-  ): Promise<ClusterStatus>;
-  /**
-   * Takes a node out of the cluster, running or not: its replicas move to others, it leaves the status and `nodes`, and its
-   * process ends. The next `addNode` takes over its address. Its data folder stays.
-   */
-  removeNode(node: ClusterNode, options?: WaitOptions): Promise<void>;
-  /** Starts a further node that joins the cluster. It gets its share of the replicas after `balance-after-ms`. */
-  addNode(): Promise<ClusterNode>;
-
-  /** Ends every process and removes the temporary folder. May be called twice. */
-  close(): Promise<void>;
-  [Symbol.asyncDispose](): Promise<void>;
-}
+export type { Cluster, ClusterOptions };
 
 const OPTION_NAMES = Object.keys({
   nodes: true,
@@ -163,13 +40,10 @@ const OPTION_NAMES = Object.keys({
 
 /** Addresses that are kept for `addNode`. */
 const SPARE_NODES = 8;
+const START_TIMEOUT_MS = 30_000;
 const ROUND_TRIP_MS_MAX = 60_000;
-const WAIT_TIMEOUT_MS = 15_000;
-const POLL_MS = 20;
-/** Looking costs all nodes a request: who has waited for long looks less often. */
-const POLL_MS_MAX = 100;
 
-/** Starts a cluster; resolves when every node serves every door. */
+/** Starts a cluster; resolves when every node serves every door, and each SQL standby could take over. */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
   for (const warning of unknownOptionWarnings(options, OPTION_NAMES)) process.emitWarning(warning);
   const folder = options.dataFolder ?? (await mkdtemp(join(tmpdir(), 'folkmoot-test-')));
@@ -211,6 +85,11 @@ class TestCluster implements Cluster {
   /** Names are given out once. */
   #named = 0;
   #isClosed = false;
+  readonly #snapshots = new Snapshots(async () => ({
+    address: this.#firstReachable().address,
+    ca: this.ca,
+    status: await this.status(),
+  }));
 
   readonly #certificates: string | null;
 
@@ -239,7 +118,7 @@ class TestCluster implements Cluster {
     const zone = this.#options.zones?.[this.#named];
     this.#named += 1;
     if (zone !== undefined) child.options = { ...child.options, flags: [...child.options.flags, `--zone=${zone}`] };
-    return new TestNode(child, this.ca === undefined ? undefined : readFileSync(this.ca));
+    return new TestNode(child, this.ca);
   }
 
   get nodes(): readonly ClusterNode[] {
@@ -249,6 +128,20 @@ class TestCluster implements Cluster {
   async startAll(): Promise<void> {
     await Promise.all(this.#nodes.map((node) => this.start(node)));
     await this.#learnIds();
+    const timeout_ms = this.#options.startTimeout_ms ?? START_TIMEOUT_MS;
+    await this.waitFor(hasAllSqlServers, { timeout_ms, what: 'a copy on each SQL standby' });
+  }
+
+  get urls(): ClusterUrls {
+    return this.#firstReachable().urls;
+  }
+
+  snapshot(): Promise<Snapshot> {
+    return this.#snapshots.take();
+  }
+
+  restore(snapshot?: Snapshot): Promise<void> {
+    return this.#snapshots.restore(snapshot);
   }
 
   async kill(node: ClusterNode, { only }: { readonly only?: 'supervisor' } = {}): Promise<void> {
@@ -370,6 +263,31 @@ class TestCluster implements Cluster {
     return leader as TestNode;
   }
 
+  async sqlPrimary({ database, ...options }: WaitOptions & { readonly database?: string } = {}): Promise<ClusterNode> {
+    if (this.#nodes.every(({ child }) => !child.options.flags.some((flag) => /^--postgres=(on|auto)$/.test(flag))))
+      throw new FolkmootError(
+        'NOT_FOUND',
+        'the cluster has no SQL door',
+        "Create it with options: { postgres: 'on' }.",
+      );
+    let primary: TestNode | undefined;
+    // Only a node that says so itself is the primary, since the others name a dead one for a while.
+    const find = async (): Promise<boolean> => {
+      let newest = 0;
+      for (const { node, status } of await this.#views()) {
+        const groups = postgresGroupsOf(status);
+        const group = groups.find(({ databases }) => databases.some((name) => name === database)) ?? groups[0];
+        if (group === undefined || group.epoch < newest) continue;
+        if (group.epoch > newest) primary = undefined;
+        newest = group.epoch;
+        if (group.availability === 'serving' && node.ids.includes(group.primary)) primary = node;
+      }
+      return primary !== undefined;
+    };
+    await poll(find, { what: 'a SQL primary', ...options });
+    return primary as TestNode;
+  }
+
   async transfer(key: string, node: ClusterNode): Promise<void> {
     const slot = slotOfString(key);
     const status = await this.status();
@@ -422,10 +340,8 @@ class TestCluster implements Cluster {
     });
   }
 
-  status(node?: ClusterNode): Promise<ClusterStatus> {
-    const asked = node === undefined ? this.#reachable()[0] : this.#own(node);
-    if (asked !== undefined) return asked.admin.status();
-    return Promise.reject(new FolkmootError('NODE_UNREACHABLE', 'no node of the cluster runs', 'Start one.'));
+  async status(node?: ClusterNode): Promise<ClusterStatus> {
+    return (node === undefined ? this.#firstReachable() : this.#own(node)).admin.status();
   }
 
   async waitFor(
@@ -519,15 +435,29 @@ class TestCluster implements Cluster {
     return this.#nodes.filter((node) => node.running && !node.paused);
   }
 
+  #firstReachable(): TestNode {
+    const [node] = this.#reachable();
+    if (node === undefined) throw new FolkmootError('NODE_UNREACHABLE', 'no node of the cluster runs', 'Start one.');
+    return node;
+  }
+
+  /** The status as each node sees it that answers. */
+  async #views(): Promise<{ node: TestNode; status: ClusterStatus }[]> {
+    const views = await Promise.allSettled(
+      this.#reachable().map(async (node) => ({ node, status: await node.admin.status() })),
+    );
+    return views.flatMap((view) => (view.status === 'fulfilled' ? [view.value] : []));
+  }
+
   #untilReady(node: TestNode): Promise<void> {
     return this.#inTime(node, node.child.ready());
   }
 
   async #inTime(node: TestNode, reached: Promise<void>): Promise<void> {
-    const timeout_ms = this.#options.startTimeout_ms ?? 30_000;
+    const timeout_ms = this.#options.startTimeout_ms ?? START_TIMEOUT_MS;
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => {
+      timer = setRealTimeout(() => {
         const text = `${node.name} is not ready after ${timeout_ms} ms; the last lines of its log:\n${node.logTail()}`;
         reject(new FolkmootError('TIMED_OUT', text, 'Its log says why.'));
       }, timeout_ms);
@@ -535,7 +465,7 @@ class TestCluster implements Cluster {
     try {
       await Promise.race([reached, late]);
     } finally {
-      clearTimeout(timer);
+      clearRealTimeout(timer);
     }
   }
 
@@ -569,12 +499,7 @@ class TestCluster implements Cluster {
   /** Only a node that says so itself leads; of two that do, the one with the higher term. */
   async #leaderOfSlot(slot: number): Promise<TestNode | undefined> {
     let best: { node: TestNode; term: number } | undefined;
-    const views = await Promise.allSettled(
-      this.#reachable().map(async (node) => ({ node, status: await node.admin.status() })),
-    );
-    for (const view of views) {
-      if (view.status === 'rejected') continue;
-      const { node, status } = view.value;
+    for (const { node, status } of await this.#views()) {
       const tablet = status.tablets.find(({ slots }) => slots[0] <= slot && slot <= slots[1]);
       if (tablet === undefined || replicaOn(status, { replicas: [tablet.leader] }, node) === undefined) continue;
       const term = tablet.term ?? 0;
@@ -591,31 +516,4 @@ function replicaOn(
   node: ClusterNode,
 ): number | undefined {
   return processesOf(nodes, node.id).find(({ id }) => replicas.includes(id))?.id;
-}
-
-/** An attempt that throws counts as "not yet"; its error becomes the cause when time is up. */
-async function poll(attempt: () => Promise<boolean>, options: WaitOptions): Promise<void> {
-  const { timeout_ms = WAIT_TIMEOUT_MS, what = 'what was waited for' } = options;
-  const begin_ms = performance.now();
-  const end_ms = begin_ms + timeout_ms;
-  let last: unknown;
-  do {
-    try {
-      if (await attempt()) return;
-      last = undefined;
-    } catch (error) {
-      last = error;
-    }
-    const pause_ms = Math.min(POLL_MS_MAX, POLL_MS + (performance.now() - begin_ms) / 20);
-    await new Promise((resolve) => setTimeout(resolve, pause_ms));
-  } while (performance.now() < end_ms);
-  const reason = last instanceof Error ? `: ${last.message}` : '';
-  throw new FolkmootError(
-    'TIMED_OUT',
-    `${what} did not come about within ${timeout_ms} ms${reason}`,
-    'See logTail().',
-    {
-      cause: last,
-    },
-  );
 }

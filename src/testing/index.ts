@@ -21,7 +21,8 @@ export type {
   TabletStatus,
 } from '../admin/cluster-status.ts';
 export { FolkmootError } from '../base/errors.ts';
-export { type Cluster, type ClusterOptions, createCluster, type StartOptions, type WaitOptions } from './cluster.ts';
+export { createCluster } from './cluster.ts';
+export type { Cluster, ClusterOptions, Snapshot, StartOptions } from './cluster-api.ts';
 export type { ClusterNode } from './cluster-node.ts';
 export {
   type CheckOptions,
@@ -74,3 +75,5 @@ export { type ListInput, type ListOutput, list } from './linearizability/models/
 export { type RegisterInput, type RegisterOutput, register } from './linearizability/models/register.ts';
 export { type SetInput, type SetOutput, set } from './linearizability/models/set.ts';
 export { drawHistory, type PictureOptions } from './linearizability/picture.ts';
+export type { WaitOptions } from './poll.ts';
+export type { ClusterUrls } from './urls.ts';

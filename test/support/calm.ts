@@ -14,10 +14,11 @@ export async function createCalmCluster(options: ClusterOptions = {}): Promise<C
 
 /** The public methods wait for 15 s by default. */
 function withDeadline(cluster: Cluster): Cluster {
-  const { leaderOf, changeReplicas, split, merge, waitFor, removeNode } = cluster;
+  const { leaderOf, sqlPrimary, changeReplicas, split, merge, waitFor, removeNode } = cluster;
   const long = { timeout_ms: DEADLINE_MS };
   return Object.assign(cluster, {
     leaderOf: (key, wait) => leaderOf.call(cluster, key, { ...long, ...wait }),
+    sqlPrimary: (wait) => sqlPrimary.call(cluster, { ...long, ...wait }),
     changeReplicas: (tablet, change, wait) => changeReplicas.call(cluster, tablet, change, { ...long, ...wait }),
     split: (tablet, slot, wait) => split.call(cluster, tablet, slot, { ...long, ...wait }),
     merge: (tablet, wait) => merge.call(cluster, tablet, { ...long, ...wait }),

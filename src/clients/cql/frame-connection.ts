@@ -2,6 +2,7 @@
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { messageOf } from '../../base/errors.ts';
+import { afterThisTask } from '../../base/real-timers.ts';
 import { ByteReader } from '../../doors/cql/protocol/byte-reader.ts';
 import { ByteWriter } from '../../doors/cql/protocol/byte-writer.ts';
 import { type Frame, FrameFlag, FrameParser, HEADER_BYTES } from '../../doors/cql/protocol/frames.ts';
@@ -24,6 +25,8 @@ export interface CqlConnectionOptions {
   readonly user: string;
   readonly password: string;
   readonly isTls?: boolean;
+  /** The authority to trust, in place of the system's. */
+  readonly ca?: Buffer | undefined;
   readonly identity?: Identity | undefined;
   /** One that is connecting already, in place of a new one. */
   readonly socket?: Socket;
@@ -63,7 +66,10 @@ export class FrameConnection {
   constructor(host: string, port: number, options: CqlConnectionOptions) {
     this.#socket =
       options.socket ??
-      (options.isTls ? connectTls({ host, port, ...options.identity }) : connect({ host, port })).setNoDelay();
+      (options.isTls
+        ? connectTls({ host, port, ca: options.ca, ...options.identity })
+        : connect({ host, port })
+      ).setNoDelay();
     this.#socket.on('data', (chunk: Buffer) => {
       try {
         this.#receive(chunk);
@@ -110,7 +116,7 @@ export class FrameConnection {
     writeRequest(this.#out, this.#stream, opcode, body);
     if (!this.#flushing) {
       this.#flushing = true;
-      queueMicrotask(() => this.#flush());
+      afterThisTask(() => this.#flush());
     }
     const since_ms = performance.now();
     return new Promise((resolve, reject) => this.#waiting.set(this.#stream, { since_ms, acts, resolve, reject }));

@@ -6,6 +6,7 @@
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { messageOf } from '../../base/errors.ts';
+import { afterThisTask, clearRealTimeout, setRealTimeout } from '../../base/real-timers.ts';
 import { ConnectionLost } from '../connection-lost.ts';
 import type { Identity } from '../identity.ts';
 
@@ -34,6 +35,8 @@ export interface RespConnectionOptions {
   /** With latin1, texts are bytes. Default: utf8. */
   readonly encoding?: BufferEncoding;
   readonly isTls?: boolean;
+  /** The authority to trust, in place of the system's. */
+  readonly ca?: Buffer | undefined;
   readonly identity?: Identity | undefined;
   /** One that is connecting already, in place of a new one. */
   readonly socket?: Socket;
@@ -76,7 +79,13 @@ export class RespConnection {
     this.#socket =
       options.socket ??
       (options.isTls
-        ? connectTls({ host, port, ...options.identity, ...(isIP(host) === 0 ? { servername: host } : {}) })
+        ? connectTls({
+            host,
+            port,
+            ca: options.ca,
+            ...options.identity,
+            ...(isIP(host) === 0 ? { servername: host } : {}),
+          })
         : connect({ host, port, noDelay: true }));
     this.#socket.on('connect', () => {
       this.#connected = true;
@@ -104,7 +113,7 @@ export class RespConnection {
   /** Rejects with `ConnectionLost`. Commands of one turn of the event loop leave in one write. */
   send(...args: readonly string[]): Promise<RespValue> {
     if (this.#lost) return Promise.reject(new ConnectionLost(false));
-    if (this.#batch.length === 0) queueMicrotask(() => this.#flush());
+    if (this.#batch.length === 0) afterThisTask(() => this.#flush());
     this.#batch.push(encode(args, this.#options.encoding));
     const since_ms = performance.now();
     return new Promise((resolve, reject) => this.#waiting.push({ since_ms, resolve, reject }));
@@ -142,7 +151,7 @@ export class RespConnection {
     if (this.#lost) return;
     this.#lost = true;
     clearInterval(this.#watch);
-    clearTimeout(this.#nextTry);
+    clearRealTimeout(this.#nextTry);
     this.#socket.destroy();
     // A connection that never came about has sent nothing.
     for (const waiter of this.#waiting.splice(this.#taken))
@@ -156,11 +165,11 @@ export class RespConnection {
     this.#unread = length;
     // A reply is parsed from its start at each try. So the tries at a long one take at most half of the time.
     if (this.#tried_ms === 0) this.#parseOrLose();
-    else this.#nextTry ??= setTimeout(() => this.#parseOrLose(), this.#tried_ms);
+    else this.#nextTry ??= setRealTimeout(() => this.#parseOrLose(), this.#tried_ms);
   }
 
   #parseOrLose(): void {
-    clearTimeout(this.#nextTry);
+    clearRealTimeout(this.#nextTry);
     this.#nextTry = undefined;
     try {
       if (!this.#lost) this.#parse();

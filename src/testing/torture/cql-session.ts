@@ -13,9 +13,9 @@ import { CqlServerError } from '../../clients/cql/frame-connection.ts';
 import type { CqlValue } from '../../clients/cql/values.ts';
 import type { Endpoint } from '../../clients/redis/cluster-client.ts';
 import { ErrorCode } from '../../doors/cql/errors.ts';
+import type { Dialler } from '../secure-sockets.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
-import type { Dialler } from './secure-sockets.ts';
 
 export type CqlLine = Line<readonly [CqlRequest], CqlReply>;
 

@@ -9,9 +9,9 @@ import {
 } from '../../clients/postgres/postgres-connection.ts';
 import type { Endpoint } from '../../clients/redis/cluster-client.ts';
 import { PostgresError } from '../../pg/server/wire-client.ts';
+import type { Dialler } from '../secure-sockets.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
-import type { Dialler } from './secure-sockets.ts';
 
 export type PostgresLine = Line<readonly [string], PostgresReply>;
 

@@ -8,9 +8,9 @@ import type { Prng } from '../../base/prng.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import type { Endpoint } from '../../clients/redis/cluster-client.ts';
 import { RespConnection, RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
+import type { Dialler } from '../secure-sockets.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
-import type { Dialler } from './secure-sockets.ts';
 
 /** Commands of Redis, and their replies. */
 export type RespLine = Line<readonly string[], RespValue>;

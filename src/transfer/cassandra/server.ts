@@ -27,8 +27,8 @@ export class CqlServer {
   #connection: RawConnection | undefined;
   #hasAnswered = false;
 
-  /** `password`: where the URL has none. */
-  constructor(text: string, password?: string) {
+  /** `password`: where the URL has none. `ca`: the authority to trust, in place of the system's. */
+  constructor(text: string, password?: string, ca?: Buffer) {
     try {
       const url = new URL(text);
       if (!/^cassandras?:$/.test(url.protocol) || url.hostname === '') throw new URIError();
@@ -38,6 +38,7 @@ export class CqlServer {
         user: decodeURIComponent(url.username) || 'cassandra',
         password: decodeURIComponent(url.password) || (password ?? 'cassandra'),
         isTls,
+        ca,
         identity: takeIdentity(url.searchParams, isTls),
         timeout_ms: TIMEOUT_MS,
       };

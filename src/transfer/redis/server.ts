@@ -18,6 +18,7 @@ export interface RedisAddress {
   readonly host: string;
   readonly port: number;
   readonly isTls: boolean;
+  readonly ca?: Buffer | undefined;
   readonly identity?: Identity | undefined;
   /** The arguments of AUTH, if any. */
   readonly login: readonly string[];
@@ -118,11 +119,12 @@ export class RedisServer {
   }
 
   async #ready(database: number): Promise<RespConnection> {
-    const { host, port, isTls, identity, login } = this.address;
+    const { host, port, isTls, ca, identity, login } = this.address;
     this.#connection ??= new RespConnection(host, port, {
       timeout_ms: TIMEOUT_MS,
       encoding: 'latin1',
       isTls,
+      ca,
       identity,
       onPush: this.#onPush,
     });
