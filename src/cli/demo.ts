@@ -10,7 +10,7 @@ import type { OptionValues } from '../base/options.ts';
 import { freeAddresses } from '../node/launch/addresses.ts';
 import type { ChildNode } from '../node/launch/child-node.ts';
 import { killAll, localNodes, startAll } from '../node/launch/local-nodes.ts';
-import { type BinarySearch, findBinaries } from '../pg/server/binaries.ts';
+import { type BinarySearch, tryBinaries } from '../pg/server/binaries.ts';
 import { findSystemUser } from '../pg/server/system-user.ts';
 import { longestGap_ms } from '../testing/writes/gaps.ts';
 import { readBack } from '../testing/writes/read-back.ts';
@@ -73,7 +73,7 @@ async function runDemo(context: CommandContext): Promise<ExitCode> {
 async function findPostgres(options: OptionValues): Promise<BinarySearch | null> {
   if (options.postgres === 'off') return null;
   const user = await findSystemUser(options['postgres-user']);
-  const search = await findBinaries({ folder: options['postgres-bin'], user });
+  const search = await tryBinaries({ folder: options['postgres-bin'], user });
   if ('problem' in search && options.postgres === 'on') {
     throw new FolkmootError('OPTION_INVALID', search.problem, search.cure);
   }

@@ -26,6 +26,8 @@ import { namesIn, removeTree } from './system/mount-points.ts';
 
 /** Below the data folder, with the id of any group but the first; it belongs to the user of PostgreSQL. */
 const POSTGRES_FOLDER = 'postgres';
+/** Below the data folder, for PostgreSQL from an npm package that the node cannot write to. */
+const PROGRAMS_FOLDER = 'postgres-programs';
 /** With `/.s.PGSQL.5432` behind it, the path of a socket may have 103 bytes. */
 const SOCKET_FOLDER_BYTES_MAX = 103 - '/.s.PGSQL.5432'.length;
 
@@ -38,7 +40,12 @@ async function openPostgres(options: NodeOptions, logger: Logger): Promise<Local
   const folder = join(dataFolder, POSTGRES_FOLDER);
   const serverData = join(folder, 'data');
   const user = await findSystemUser(postgresUser ?? (await defaultAccount(serverData)));
-  const search = await findBinaries({ folder: postgresBin, user, dataFolder: serverData });
+  const search = await findBinaries({
+    folder: postgresBin,
+    user,
+    dataFolder: serverData,
+    ownFolder: join(dataFolder, PROGRAMS_FOLDER),
+  });
   if ('problem' in search) {
     // Without its server, the group would miss one that it counts on.
     const isNeeded = postgres === 'on' || (await versionOfData(serverData)) !== null;
@@ -46,7 +53,12 @@ async function openPostgres(options: NodeOptions, logger: Logger): Promise<Local
     logger.info({}, `no PostgreSQL door: ${search.problem}. ${search.cure}`);
     return null;
   }
-  const { binaries } = search;
+  const { binaries, passedOver } = search;
+  if (passedOver !== undefined)
+    logger.warn(
+      {},
+      `PostgreSQL ${binaries.version} of the system runs in place of the project's npm package: ${passedOver}`,
+    );
   logger.info({ version: binaries.version, folder: binaries.folder }, 'PostgreSQL found');
   if (postgresUser === undefined && user?.name === SHARED_ACCOUNT) {
     // Refusing a node that has run like this would keep its cluster from an upgrade.
@@ -116,7 +128,8 @@ export class LocalServers {
     const folder = this.#folderOf(group);
     const dataFolder = join(folder, 'data');
     const version = (await versionOfData(dataFolder)) ?? first.server.majorVersion;
-    const search = await findBinaries({ folder: postgresBin, user, dataFolder, version });
+    const ownFolder = join(this.#options.dataFolder, PROGRAMS_FOLDER);
+    const search = await findBinaries({ folder: postgresBin, user, dataFolder, version, ownFolder });
     if ('problem' in search) throw new FolkmootError('OPTION_INVALID', search.problem, search.cure);
     const { binaries } = search;
     const logger = this.#logger.child({ group });

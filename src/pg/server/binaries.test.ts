@@ -137,6 +137,26 @@ describe('the npm package', () => {
     });
   });
 
+  test('a project that depends on it gets its version, unless there is data of another', async () => {
+    const root = await installPackage();
+    await install(`node_modules/${name}/native/bin`, '18.4');
+    await install('system/15/bin', '15.1');
+    const wishes = { ...here, systemFolder: join(folder, 'system'), packageSearchedFrom: [join(folder, 'app/here')] };
+    const declare = (project: string) =>
+      writeFile(join(folder, 'package.json'), JSON.stringify({ name: project, devDependencies: { [name]: '18' } }));
+    await declare('folkmoot');
+    expect(await findBinaries(wishes)).toMatchObject({ binaries: { version: '15.1' } });
+    await declare('shop');
+    expect(await findBinaries(wishes)).toMatchObject({ binaries: { version: '18.4' } });
+    await writeFile(join(folder, 'PG_VERSION'), '15\n');
+    expect(await findBinaries({ ...wishes, dataFolder: folder })).toMatchObject({ binaries: { version: '15.1' } });
+    // The next start, which has data, takes the system's build too.
+    await install('system/18/bin', '18.1');
+    expect(await findBinaries(wishes)).toMatchObject({ binaries: { version: '18.1' } });
+    await rm(join(root, 'native/bin/initdb'));
+    expect(await findBinaries(wishes)).toMatchObject({ passedOver: expect.stringContaining('no program initdb') });
+  });
+
   test('one that is not installed is no error', async () => {
     expect(await findEmbeddedPackage([join(folder, 'here')])).toBeNull();
   });

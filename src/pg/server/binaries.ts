@@ -1,9 +1,10 @@
 /** Finds PostgreSQL's programs on this machine, and tells in one sentence what is missing. */
 import { execFile } from 'node:child_process';
-import { access, constants, readdir, realpath } from 'node:fs/promises';
+import { access, constants, mkdtemp, readdir, realpath, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { textIfThere } from '../../base/absence.ts';
-import { findEmbeddedPackage } from './embedded-package.ts';
+import { findEmbeddedPackage, projectWithPackage } from './embedded-package.ts';
 import { asUser, type SystemUser } from './system-user.ts';
 
 export interface Binaries {
@@ -17,7 +18,9 @@ export interface Binaries {
 }
 
 /** `problem` says why there is none that can be used, `cure` how to get it; one sentence each. */
-export type BinarySearch = { readonly binaries: Binaries } | { readonly problem: string; readonly cure: string };
+export type BinarySearch =
+  /** `passedOver`: why they are not of the version that the project has installed. */
+  { readonly binaries: Binaries; readonly passedOver?: string } | { readonly problem: string; readonly cure: string };
 
 /** The tar streams of BASE_BACKUP and its options are as we read them from here on. */
 export const POSTGRES_VERSION_MIN = 15;
@@ -44,27 +47,61 @@ export interface BinaryWishes {
   readonly version?: number;
   /** Where the npm package is looked for, as {@link findEmbeddedPackage} does. */
   readonly packageSearchedFrom?: readonly string[];
+  /** Where the npm package is made runnable if its own folder cannot be written. */
+  readonly ownFolder?: string;
 }
 
-/** `--postgres-bin`, else PATH, else Debian's folders (the newest supported version), else the npm package; only of the version that the data is of. */
+/**
+ * `--postgres-bin`, else PATH, else Debian's folders (the newest supported version), else the npm package; only of the version that the
+ * data is of. Without data, a project that depends on the npm package gets that package's version. The package decides only the version,
+ * because the same data must get the same build at each start: builds differ in their extensions and collations.
+ */
 export async function findBinaries(wishes: BinaryWishes): Promise<BinarySearch> {
   const wanted = wishes.version ?? (wishes.dataFolder === undefined ? null : await versionOfData(wishes.dataFolder));
-  const look = async (folder: string): Promise<BinarySearch> => {
-    const result = await inspect(folder, wishes.user);
+  const isFree = wanted === null && wishes.folder === undefined;
+  const project = isFree ? await projectWithPackage(wishes.packageSearchedFrom) : null;
+  const packaged = project === null ? null : await findPackaged({ ...wishes, packageSearchedFrom: [project] });
+  if (packaged === null) return findVersion(wishes, wanted);
+  if ('binaries' in packaged) {
+    const search = await findVersion(wishes, packaged.binaries.majorVersion);
+    return 'binaries' in search ? search : packaged;
+  }
+  const search = await findVersion(wishes, null);
+  return 'binaries' in search ? { ...search, passedOver: packaged.problem } : packaged;
+}
+
+/** For a process that only asks whether its nodes will find programs. It leaves nothing behind. */
+export async function tryBinaries(wishes: BinaryWishes): Promise<BinarySearch> {
+  const search = await findBinaries(wishes);
+  const trial = 'problem' in search ? await mkdtemp(join(tmpdir(), 'folkmoot-trial-')).catch(() => null) : null;
+  if (trial === null) return search;
+  try {
+    return await findBinaries({ ...wishes, ownFolder: join(trial, 'programs') });
+  } finally {
+    await rm(trial, { recursive: true, force: true });
+  }
+}
+
+async function findPackaged({ packageSearchedFrom, ownFolder, user }: BinaryWishes): Promise<BinarySearch | null> {
+  // Another user than the node's cannot enter the node's folders by their paths.
+  const embedded = await findEmbeddedPackage(packageSearchedFrom, user === null ? ownFolder : undefined);
+  return embedded === null || 'problem' in embedded ? embedded : inspect(embedded.folder, user);
+}
+
+async function findVersion(wishes: BinaryWishes, wanted: number | null): Promise<BinarySearch> {
+  const judge = (result: BinarySearch): BinarySearch => {
     if ('problem' in result || wanted === null || result.binaries.majorVersion === wanted) return result;
     return otherVersion(`${wishes.dataFolder}`, wanted, result.binaries);
   };
   let problem: BinarySearch = { problem: 'PostgreSQL was not found on this machine', cure: CURE };
   for (const folder of await candidates(wishes)) {
-    const result = await look(folder);
+    const result = judge(await inspect(folder, wishes.user));
     if ('binaries' in result) return result;
     problem = result;
   }
   if (wishes.folder !== undefined) return problem;
-  const embedded = await findEmbeddedPackage(wishes.packageSearchedFrom);
-  if (embedded === null) return problem;
-  if ('problem' in embedded) return { problem: embedded.problem, cure: CURE };
-  return look(embedded.folder);
+  const packaged = await findPackaged(wishes);
+  return packaged === null ? problem : judge(packaged);
 }
 
 /** The major version whose data is in a folder; null when there is none. */

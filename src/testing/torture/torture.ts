@@ -11,7 +11,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import type { NodePorts } from '../../cluster/view.ts';
 import type { NodeAddress } from '../../node/launch/addresses.ts';
-import { findBinaries } from '../../pg/server/binaries.ts';
+import { tryBinaries } from '../../pg/server/binaries.ts';
 import { findSystemUser } from '../../pg/server/system-user.ts';
 import { type Cluster, createCluster } from '../cluster.ts';
 import type { Verdict as CheckVerdict } from '../linearizability/checker.ts';
@@ -110,7 +110,7 @@ const SHOWN = 4;
 /** Rejects only when the run cannot be made at all; what the cluster does wrong is in the report. */
 export async function torture(options: TortureOptions): Promise<TortureResult> {
   const { nodes, processes = 1, logFolder, network } = options;
-  const postgres = await findBinaries({ user: await findSystemUser(undefined) });
+  const postgres = await tryBinaries({ user: await findSystemUser(undefined) });
   const noPostgres = 'problem' in postgres ? postgres.problem : undefined;
   if (options.groups === true && noPostgres !== undefined)
     throw new FolkmootError('BAD_REQUEST', `groups need PostgreSQL: ${noPostgres}`, 'Install it.');
