@@ -11,6 +11,7 @@ import { PORT_OPTIONS } from './options/port-options.ts';
 import { SECURITY_OPTIONS } from './options/security-options.ts';
 import { STANDBY_OPTIONS } from './options/standby-options.ts';
 import { TIMING_OPTIONS } from './options/timing-options.ts';
+import { UP_OPTIONS } from './options/up-options.ts';
 import { environmentName, optionList, optionsOf } from './options.ts';
 
 const GROUPS = [
@@ -26,6 +27,7 @@ const GROUPS = [
   BACKUP_OPTIONS,
   TARGET_OPTIONS,
   STANDBY_OPTIONS,
+  UP_OPTIONS,
 ];
 
 describe('the option table', () => {

@@ -19,6 +19,7 @@ import { PORT_OPTIONS } from './options/port-options.ts';
 import { SECURITY_OPTIONS } from './options/security-options.ts';
 import { STANDBY_OPTIONS } from './options/standby-options.ts';
 import { TIMING_OPTIONS } from './options/timing-options.ts';
+import { UP_OPTIONS } from './options/up-options.ts';
 
 export const OPTIONS = {
   ...NODE_OPTIONS,
@@ -33,6 +34,8 @@ export const OPTIONS = {
   ...BACKUP_OPTIONS,
   ...TARGET_OPTIONS,
   ...STANDBY_OPTIONS,
+  ...UP_OPTIONS,
+  json: { ...COMMAND_OPTIONS.json, commands: ['up', ...COMMAND_OPTIONS.json.commands] as const },
 };
 
 export type OptionName = keyof typeof OPTIONS;

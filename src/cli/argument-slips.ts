@@ -35,6 +35,20 @@ export function refuseHelpAsPath({ name, argument }: SingleCommand, words: reado
   throw new FolkmootError('OPTION_INVALID', `"help" is not taken as the ${argument.name}`, cure);
 }
 
+/** `folkmoot up 3` is a slip, and `folkmoot up -- $EMPTY` would run for ever. `words` are the arguments without the options. */
+export function refuseStrayProgram(
+  { name, argument }: SingleCommand,
+  args: readonly string[],
+  words: readonly string[],
+): void {
+  if (argument?.isProgram !== true) return;
+  const behind = args.includes('--') ? args.slice(args.indexOf('--') + 1) : null;
+  const cure = `To run a program with a cluster, write folkmoot ${name} [OPTIONS] -- PROGRAM [ARGUMENTS].`;
+  if (words.length > (behind?.length ?? 0))
+    throw new FolkmootError('OPTION_INVALID', 'too many arguments: only options may come before "--"', cure);
+  if (behind !== null && !behind[0]) throw new FolkmootError('OPTION_INVALID', 'no program follows "--"', cure);
+}
+
 function refuseOptionAsValue(flag: string, { placeholder }: OptionSpec, value: string): void {
   const name = flagOf(value);
   if (!(FREE_TEXT.includes(placeholder) ? FLAGS.has(name) : /^--?[a-z]/i.test(name))) return;

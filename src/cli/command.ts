@@ -1,4 +1,5 @@
 /** What a command of `folkmoot` is, and what it is given. Each has a file of its own; `program.ts` lists them. */
+import { FolkmootError } from '../base/errors.ts';
 import type { CommandName } from '../base/options/option-spec.ts';
 import type { OptionName, OptionValues } from '../base/options.ts';
 
@@ -21,11 +22,13 @@ export interface SingleCommand extends Described {
     readonly isOptional?: true;
     /** It may name a file or a folder. */
     readonly isPath?: true;
+    /** It is a program with its arguments, which must follow `--`. */
+    readonly isProgram?: true;
   };
   /** The exit code when it rejects, for commands to which `failed` means something else. */
   readonly errorCode?: ExitCode;
-  /** Resolves with the exit code; rejects with what went wrong. */
-  run(context: CommandContext): Promise<ExitCode>;
+  /** Resolves with an `ExitCode`, or with that of a program that it has run; rejects with what went wrong. */
+  run(context: CommandContext): Promise<number>;
 }
 
 /** `folkmoot pg status`, `folkmoot pg set` ...: subcommands that share their options. */
@@ -74,3 +77,8 @@ export const ExitCode = {
   unproved: 3,
 } as const;
 export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
+
+/** An error for which convention has an exit code that is none of ours. */
+export abstract class ErrorWithExitCode extends FolkmootError {
+  abstract readonly exitCode: number;
+}

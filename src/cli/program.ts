@@ -11,11 +11,12 @@ import { defaultOf, environmentName, namesOf, type OptionName, optionsOf } from 
 import { VERSION } from '../base/package.ts';
 import { printable, printableLines } from '../base/printable.ts';
 import { loadOptions } from '../node/options.ts';
-import { refuseHelpAsPath, refuseSlips } from './argument-slips.ts';
+import { refuseHelpAsPath, refuseSlips, refuseStrayProgram } from './argument-slips.ts';
 import {
   type Command,
   type CommandContext,
   type CommandGroup,
+  ErrorWithExitCode,
   ExitCode,
   type SingleCommand,
   usageOf,
@@ -34,9 +35,9 @@ export async function runCommandLine(
   environment: Environment,
   output: Output,
   given?: readonly Command[],
-): Promise<ExitCode> {
+): Promise<number> {
   const commands = given ?? (await commandsFor(args[0]));
-  let exitCode: ExitCode = ExitCode.ok;
+  let exitCode: number = ExitCode.ok;
   const program = new CommanderCommand('folkmoot')
     .description(
       'A database cluster of equal nodes that agree by Raft. Clients of Redis Cluster, Cassandra and PostgreSQL connect to it unchanged.',
@@ -52,6 +53,7 @@ export async function runCommandLine(
     .exitOverride();
   for (const command of commands) {
     addCommand(program, command, async (chosen, flags, words) => {
+      refuseStrayProgram(chosen, args, words);
       exitCode = await runCommand(chosen, flags, words, environment, output);
     });
   }
@@ -195,9 +197,13 @@ async function runCommand(
   words: readonly string[],
   environment: Environment,
   output: Output,
-): Promise<ExitCode> {
-  const load = () =>
-    (CLIENT.includes(command.name) ? loadClientOptions : loadOptions)(command.name, flags, environment);
+): Promise<number> {
+  // A program's throwaway cluster must not be the one that the environment or its config file names for everyday use.
+  const isForProgram = command.argument?.isProgram === true && words.length > 0;
+  const variables = isForProgram
+    ? { ...environment, [environmentName('data')]: undefined, [environmentName('config')]: undefined }
+    : environment;
+  const load = () => (CLIENT.includes(command.name) ? loadClientOptions : loadOptions)(command.name, flags, variables);
   try {
     const { values, given, warnings } = await load();
     const warn = (text: string): void => output.err(`folkmoot ${command.name}: warning: ${printable(text)}\n`);
@@ -223,6 +229,7 @@ async function runCommand(
     const debug = (flags['log-level'] ?? environment[environmentName('log-level')]) === 'debug';
     if (debug && error instanceof Error) output.err(printableLines(`${error.stack}\n${causes(error)}`));
     const usage = code === 'OPTION_INVALID' || code === 'OPTION_UNKNOWN' || code === 'CONFIG_FILE';
+    if (error instanceof ErrorWithExitCode) return error.exitCode;
     return usage ? ExitCode.usage : (command.errorCode ?? ExitCode.failed);
   }
 }

@@ -2,7 +2,9 @@
 import { counted } from '../../base/count.ts';
 import { LOCAL_SUPERUSERS } from '../../cluster/access/first-users.ts';
 import type { NodeAddress } from '../../node/launch/addresses.ts';
+import { urlsOf } from '../../testing/urls.ts';
 import { readyLine } from '../ready-line.ts';
+import { variablesOf } from './environment.ts';
 
 export interface RunningCluster {
   readonly addresses: readonly NodeAddress[];
@@ -24,6 +26,16 @@ export function announcement(cluster: RunningCluster, isTerminal: boolean): stri
   const commands = clientCommands(first, cluster).map((command) => `  ${command}`);
   const headline = `A cluster of ${nodes} is running, until you press Ctrl-C. In another terminal, try:`;
   return [headline, '', ...commands, '', page, ...notes(cluster), '', ready];
+}
+
+/** One line. `urls` and `environment` lead to the first node. */
+export function addressesAsJson({ addresses, authority }: RunningCluster): string {
+  const ca = authority ?? undefined;
+  const nodes = addresses.map((address, index) => {
+    return { name: `node-${index + 1}`, host: address.host, ports: address.ports, urls: urlsOf(address, ca) };
+  });
+  const urls = urlsOf(addresses[0] as NodeAddress, ca);
+  return JSON.stringify({ urls, ca: authority, nodes, environment: variablesOf(urls, ca) });
 }
 
 function* notes({ hasUsers, account, authority }: RunningCluster): Iterable<string> {

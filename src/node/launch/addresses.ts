@@ -19,10 +19,19 @@ const PORT_STEP = 100;
 /** 127.0.0.1, 127.0.0.2, ... with the given ports. Where there is only the first, each further node's ports are 100 higher. */
 export async function standardAddresses(count: number, ports: NodePorts): Promise<NodeAddress[]> {
   const isOne = await onlyOneLoopback();
-  return Array.from({ length: count }, (_, index) => {
-    if (!isOne) return { host: `127.0.0.${index + 1}`, ports };
-    const shifted = portsIn(ports).map(({ name, port }) => [name, port && port + index * PORT_STEP]);
-    return { host: '127.0.0.1', ports: Object.fromEntries(shifted) as NodePorts };
+  const hosts = Array.from({ length: count }, (_, index) => `127.0.0.${isOne ? 1 : index + 1}`);
+  return withPorts(
+    hosts.map((host) => ({ host, ports })),
+    ports,
+  );
+}
+
+/** Gives all nodes these ports in place of their own. Where they share one address, each further node's are 100 higher. */
+export function withPorts(addresses: readonly NodeAddress[], ports: Partial<NodePorts>): NodeAddress[] {
+  return addresses.map((address, index) => {
+    const shift = address.host === addresses[0]?.host ? index * PORT_STEP : 0;
+    const shifted = Object.entries(ports).map(([name, port]) => [name, port && port + shift]);
+    return { ...address, ports: { ...address.ports, ...Object.fromEntries(shifted) } };
   });
 }
 

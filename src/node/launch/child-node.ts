@@ -1,6 +1,6 @@
 /**
- * A node in a process of its own, on this machine: started, watched, stopped, killed, paused. The child is in the parent's
- * process group and ends when the IPC channel to its parent closes, so no way of ending the parent leaves it behind.
+ * A node in a process of its own, on this machine: started, watched, stopped, killed, paused. By default the child is in the
+ * parent's process group. It ends when the IPC channel to its parent closes, so no way of ending the parent leaves it behind.
  *
  * idle -> starting -> ready -> ended -> starting ...   (kill and stop lead to ended from everywhere)
  */
@@ -25,6 +25,8 @@ export interface ChildNodeOptions extends NodeAddress {
   readonly log: 'inherit' | 'keep';
   /** With `log: 'keep'`: all of it goes into this file, too, over restarts. */
   readonly logFile?: string;
+  /** It gets a process group of its own, which Ctrl-C does not reach. It still ends with its parent. */
+  readonly isDetached?: boolean | undefined;
 }
 
 export interface ExitStatus {
@@ -98,7 +100,7 @@ export class ChildNode {
   /** Starts the process, and does not wait for it: see `listening` and `ready`. `within`: a launcher for this start only. */
   spawn(within: readonly string[] = []): void {
     assert(!this.running, 'a node runs once at a time');
-    const { host, ports, name, dataFolder, flags, log, launcher = [] } = this.options;
+    const { host, ports, name, dataFolder, flags, log, launcher = [], isDetached = false } = this.options;
     shareLocalSecret(dataFolder);
     const [program = process.execPath, ...before] = [...launcher, ...within, process.execPath];
     const child = spawn(
@@ -115,7 +117,11 @@ export class ChildNode {
         ...portsIn(ports).flatMap(({ option, port }) => (port === 0 ? [] : [`--${option}=${port}`])),
         ...flags.filter((flag) => !SECRET_FLAG.test(flag)),
       ],
-      { stdio: ['ignore', 'ignore', log === 'inherit' ? 'inherit' : 'pipe', 'ipc'], env: childEnvironment(flags) },
+      {
+        stdio: ['ignore', 'ignore', log === 'inherit' ? 'inherit' : 'pipe', 'ipc'],
+        env: childEnvironment(flags),
+        detached: isDetached,
+      },
     );
     this.#paused = false;
     this.#ending = false;

@@ -14,11 +14,13 @@ export interface LocalNodesOptions {
   readonly certificates?: string | null | undefined;
   /** With `log: 'keep'`: all logs are kept in this folder, too, as `node-N.log`. */
   readonly logFolder?: string | undefined;
+  /** As in `ChildNodeOptions`. */
+  readonly isDetached?: boolean;
 }
 
 /** Nodes `node-1`, `node-2`, ... that form a cluster by themselves as soon as all of them run. */
 export function localNodes(options: LocalNodesOptions): ChildNode[] {
-  const { addresses, folder, flags, log, logFolder, certificates = null } = options;
+  const { addresses, folder, flags, log, logFolder, isDetached, certificates = null } = options;
   const alone = addresses.length === 1;
   const members = addresses.map(({ host, ports }) => `${host}:${ports.peer}`).join(',');
   const forming = ['--local-users', ...(alone ? [] : [`--join=${members}`, '--auto-init'])];
@@ -34,6 +36,7 @@ export function localNodes(options: LocalNodesOptions): ChildNode[] {
         ...flags,
       ],
       log,
+      isDetached,
       ...(logFolder === undefined ? {} : { logFile: join(logFolder, `${name}.log`) }),
     });
   });
