@@ -11,3 +11,8 @@ test('the example in docs/getting-started/testing.md is the one that is run as a
   const shown = /```ts\n(.*?)```/s.exec(await read('docs/getting-started/testing.md'))?.[1];
   expect(shown).toBe(example);
 });
+
+test('its example of snapshots is the one in examples/', async () => {
+  const shown = /```js\n(.*?)```/s.exec(await read('docs/getting-started/testing.md'))?.[1];
+  expect(shown).toBe(await read('examples/node/shop.test.js'));
+});

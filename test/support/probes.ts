@@ -138,6 +138,8 @@ export const GO_SENTINEL = installed('node_modules/.go-sentinel/client');
 export const KEYCLOAK = process.env['KEYCLOAK'] ?? '';
 export const CQL_LIBRARIES = installed('node_modules/.cql-libraries');
 export const CQLSH = installed('node_modules/.cqlsh');
+/** pytest with psycopg and redis-py. */
+export const PYTEST = installed('node_modules/.pytest');
 export const LANGCHAIN = installed('node_modules/.langchain');
 export const QUEUE_LIBRARIES = process.env['QUEUE_LIBRARIES'] ?? installed('node_modules/.queue-libraries');
 export const SEARCH_LIBRARIES = installed('node_modules/.search-libraries');
