@@ -6,6 +6,7 @@ import { CqlServer } from '../transfer/cassandra/server.ts';
 import { importCsv } from '../transfer/csv/import-csv.ts';
 import { unpackedName } from '../transfer/input-file.ts';
 import { importDump, isPostgresUrl } from '../transfer/postgres/dump-files.ts';
+import { abandonMove, finishMove, followMove } from '../transfer/postgres/move/commands.ts';
 import { importRedisFile } from '../transfer/redis/import-file.ts';
 import { importRedis } from '../transfer/redis/import-redis.ts';
 import { parseRedisUrl } from '../transfer/redis/server.ts';
@@ -32,6 +33,33 @@ const fromDump: Importer = async ({ argument, options, print }) => {
   return true;
 };
 
+const fromPostgres: Importer = async ({ argument, options, print }) => {
+  // A move runs for days, and the list of processes would show a password among its arguments for as long.
+  process.title = 'folkmoot import';
+  if ([options.follow, options.cutover, options.abandon].filter(Boolean).length !== 1) {
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      'A running PostgreSQL takes one of --follow, --cutover and --abandon.',
+      'Begin a move with --follow. For a single copy, import a file of pg_dump.',
+    );
+  }
+  if (!isPostgresUrl(options.to)) {
+    const cure = 'Add --to postgres://USER@NODE/DATABASE.';
+    throw new FolkmootError('OPTION_INVALID', 'A move from PostgreSQL needs an SQL database as its target.', cure);
+  }
+  const request = {
+    source: { url: argument, password: options['source-password'] },
+    target: { url: options.to ?? '', password: options['target-password'] },
+    isForced: options.force,
+    allowsClients: options['allow-clients'],
+    countsOnly: options['count-only'],
+    print,
+  };
+  if (options.abandon) return abandonMove(request);
+  await (options.follow ? followMove(request, untilInterrupted) : finishMove(request));
+  return true;
+};
+
 const redisTarget = (options: CommandContext['options']) =>
   parseRedisUrl(options.to ?? 'redis://127.0.0.1', 6380, options['target-password']);
 
@@ -52,10 +80,14 @@ function untilInterrupted(): { readonly asked: boolean } {
   return stop;
 }
 
+const MOVE_FLAGS = ['cutover', 'abandon', 'allow-clients', 'count-only'] as const;
+
 /** By the scheme of the source's URL. */
 const IMPORTERS = new Map([
   ['cassandra', fromCassandra],
   ['cassandras', fromCassandra],
+  ['postgres', fromPostgres],
+  ['postgresql', fromPostgres],
   ['redis', fromRedis],
   ['rediss', fromRedis],
 ]);
@@ -71,7 +103,7 @@ function importerOf({ argument, options: { to } }: CommandContext): Importer | u
 export const importCommand: Command = {
   name: 'import',
   summary: 'copy another database into a cluster',
-  details: `Copies data from another database, or from a file, into a running cluster. From a running Cassandra it copies the schema and the rows, with their write times and TTLs. From a running Redis or Valkey it copies keys and functions, and then compares both sides. With --follow it keeps copying changes from Redis until Ctrl-C, and waits if either side is unreachable. If a copy from a running database is interrupted, run the same command again and it resumes. From an archive of pg_dump it creates the database, if that is missing. The exit code is 1 if anything was left out.
+  details: `Copies data from another database, or from a file, into a running cluster. From a running Cassandra it copies the schema and the rows, with their write times and TTLs. From a running Redis or Valkey it copies keys and functions, and then compares both sides. With --follow it keeps copying changes from Redis until Ctrl-C, and waits if either side is unreachable. From a running PostgreSQL, --follow moves one database in by logical replication, with its schema, settings and roles; Ctrl-C or --cutover finishes the move, and --abandon gives it up. If a copy from a running database is interrupted, run the same command again and it resumes. From an archive of pg_dump it creates the database, if that is missing. The exit code is 1 if anything was left out.
 
   folkmoot import redis://old-host --follow
   folkmoot import redis://node-1:6380 --to redis://old-host:6379 --follow
@@ -81,6 +113,7 @@ export const importCommand: Command = {
   folkmoot import cassandra://reader@old-host/shop --to cassandras://admin@node-1
   folkmoot import orders.csv --to cassandra://node-1/shop/orders
   unzip -p orders.zip | folkmoot import - --to cassandra://node-1/shop/orders
+  folkmoot import postgres://postgres@old-host/shop --to postgres://admin@node-1/shop --follow
   folkmoot import shop.dump --to postgres://admin@node-1/shop`,
   argument: {
     name: 'source',
@@ -98,8 +131,14 @@ export const importCommand: Command = {
         `Begin it with ${schemes.join(' or ')}, or give an .rdb file or an AOF. For CSV or pg_dump's files, set --to.`,
       );
     }
-    if (context.options.follow && importer !== fromRedis) {
-      throw new FolkmootError('OPTION_INVALID', 'Only a running Redis can be followed.', 'Leave out --follow.');
+    if (context.options.follow && importer !== fromRedis && importer !== fromPostgres) {
+      const text = 'Only a running Redis or PostgreSQL can be followed.';
+      throw new FolkmootError('OPTION_INVALID', text, 'Leave out --follow.');
+    }
+    const misplaced = MOVE_FLAGS.find((flag) => context.options[flag] && importer !== fromPostgres);
+    if (misplaced !== undefined) {
+      const text = `--${misplaced} is only for a move from a running PostgreSQL.`;
+      throw new FolkmootError('OPTION_INVALID', text, 'Leave it out.');
     }
     return (await importer(context)) ? ExitCode.ok : ExitCode.failed;
   },

@@ -1,7 +1,7 @@
 /** Runs PostgreSQL's own programs as clients of the door. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import type { Readable } from 'node:stream';
+import type { Readable, Writable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { decodeText } from '../../base/decode-text.ts';
@@ -20,12 +20,25 @@ export interface RunOptions {
   readonly database?: Database;
   /** A file descriptor, or bytes of which it need not read all. */
   readonly input?: number | AsyncIterable<Buffer> | Iterable<string> | undefined;
+  /** Takes what it prints, in place of the result. */
+  readonly output?: Writable;
   readonly stop?: AbortSignal;
+}
+
+/** A program has run, and failed. */
+export class ProgramError extends FolkmootError {
+  /** Null if a signal has ended it. */
+  readonly exitCode: number | null;
+
+  constructor(reason: string, exitCode: number | null) {
+    super('BAD_REQUEST', reason, 'Remove the cause and run the command again.');
+    this.exitCode = exitCode;
+  }
 }
 
 /** Resolves with what the program has printed, and rejects with its first error. */
 export async function run(program: string, list: readonly string[], options: RunOptions): Promise<string> {
-  const { database, input = 'ignore', stop } = options;
+  const { database, input = 'ignore', output, stop } = options;
   const connection = database === undefined ? undefined : withoutPassword(database);
   const password = connection?.password;
   const child = spawn(program, connection ? ['--no-password', `--dbname=${connection.url}`, ...list] : list, {
@@ -35,7 +48,10 @@ export async function run(program: string, list: readonly string[], options: Run
   });
   // The exit code tells whether the program has had enough of it.
   if (typeof input === 'object' && child.stdin !== null) pipeline(input, child.stdin).catch(() => undefined);
-  const ended = Promise.all([buffer(child.stdout as Readable), text(child.stderr as Readable), once(child, 'exit')]);
+  const stdout = child.stdout as Readable;
+  const nothing = (): Buffer => Buffer.alloc(0);
+  const read = output === undefined ? buffer(stdout) : pipeline(stdout, output).then(nothing, nothing);
+  const ended = Promise.all([read, text(child.stderr as Readable), once(child, 'exit')]);
   const [printed, said, [code]] = await ended.catch((cause: unknown) => {
     const cure = "Install PostgreSQL's client programs (Debian: postgresql-client), and put them on PATH.";
     throw new FolkmootError('NOT_FOUND', `${program} cannot be run`, cure, { cause });
@@ -45,8 +61,7 @@ export async function run(program: string, list: readonly string[], options: Run
     .slice(Math.max(0, said.search(/^.*error:/im)))
     .replace(/\s+/g, ' ')
     .trim();
-  const cure = 'Remove the cause and run the command again.';
-  throw new FolkmootError('BAD_REQUEST', reason.slice(0, REASON_CHARS_MAX) || `${program} failed`, cure);
+  throw new ProgramError(reason.slice(0, REASON_CHARS_MAX) || `${program} failed`, code);
 }
 
 /** The name of the database, as libpq takes it from the URL. */
@@ -63,8 +78,21 @@ export function maintenanceDatabase({ url: text, password }: Database): Database
   return { url: url.href, password };
 }
 
+/** With those of the parameters that the URL lacks. */
+export function withDefaults(
+  { url: text, password }: Database,
+  defaults: Record<string, string | undefined>,
+): Database {
+  const url = new URL(text);
+  const added = Object.entries(defaults).flatMap(([name, value]) =>
+    value === undefined || url.searchParams.has(name) ? [] : `${name}=${encodeURIComponent(value)}`,
+  );
+  url.search = [url.search.slice(1), ...added].filter(Boolean).join('&');
+  return { url: url.href, password };
+}
+
 /** Others on the machine can read a program's arguments. */
-function withoutPassword(database: Database): Database {
+export function withoutPassword(database: Database): Database {
   try {
     const url = new URL(database.url);
     if (url.hostname === '') throw new URIError();

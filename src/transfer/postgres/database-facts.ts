@@ -25,10 +25,10 @@ export function quotedName(name: string): string {
 }
 
 /** One line for each fact that only one side has. */
-export function differences(ofDump: readonly string[], ofTarget: readonly string[]): string[] {
+export function differences(ofDump: readonly string[], ofTarget: readonly string[], origin = 'dump'): string[] {
   const [wanted, found] = [new Set(ofDump.flatMap(factsOf)), new Set(ofTarget.flatMap(factsOf))];
   return [
-    ...Array.from(wanted.difference(found), (fact) => `only the dump has: ${fact}`),
+    ...Array.from(wanted.difference(found), (fact) => `only the ${origin} has: ${fact}`),
     ...Array.from(found.difference(wanted), (fact) => `only the database has: ${fact}`),
   ];
 }

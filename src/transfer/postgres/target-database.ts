@@ -68,11 +68,16 @@ export async function withTargetDatabase(
   print(`database ${name} created, with the locale, owner, settings and privileges that the dump has`);
 }
 
+/** What would make a database of this name like the one that is read. */
+export async function readDatabaseStatements(database: Database, name: string, ...flags: string[]): Promise<string[]> {
+  const script = await run('pg_dump', ['--create', '--schema-only', '--exclude-schema=*', ...flags], { database });
+  return databaseStatements(script, name);
+}
+
 /** An error where pg_dump cannot tell, as when it is older than the server. */
 async function statementsOf(database: Database): Promise<string[] | 'missing' | FolkmootError> {
   try {
-    const script = await run('pg_dump', ['--create', '--schema-only', '--exclude-schema=*'], { database });
-    return databaseStatements(script, nameOf(database));
+    return await readDatabaseStatements(database, nameOf(database));
   } catch (error) {
     if (!(error instanceof FolkmootError)) throw error;
     if (/FATAL: database ".*" does not exist/.test(error.message)) return 'missing';

@@ -1,0 +1,72 @@
+/** The roles that a database needs and the cluster lacks. Those that the cluster has are never changed. */
+import { listed } from '../../../base/listed.ts';
+import { statementsOf } from '../../../postgres-rules/tokens.ts';
+import type { Move } from './move.ts';
+import { withoutRestriction } from './schema.ts';
+
+/** Needed are the roles that the database names, their members, and the roles that any of these belong to. */
+const SOURCE_ROLES = `WITH RECURSIVE this AS (SELECT oid, datdba FROM pg_database WHERE datname = current_database()),
+  users AS (
+    SELECT refobjid AS oid FROM pg_shdepend, this WHERE refclassid = 'pg_authid'::regclass
+      AND (dbid = this.oid OR classid = 'pg_database'::regclass AND objid = this.oid)
+    UNION SELECT datdba FROM this
+    UNION SELECT relowner FROM pg_class
+    UNION SELECT setrole FROM pg_db_role_setting, this WHERE setdatabase = this.oid
+    UNION SELECT oid FROM pg_roles WHERE rolname IN ('pg_read_all_data', 'pg_write_all_data')
+    UNION SELECT member FROM pg_auth_members JOIN users ON roleid = users.oid),
+  needed AS (SELECT oid FROM users UNION SELECT roleid FROM pg_auth_members JOIN needed ON member = needed.oid)
+  SELECT rolname AS name, rolcanlogin AS "canLogIn", rolsuper AS "isSuperuser", oid IN (SELECT oid FROM needed) AS "isNeeded",
+    has_table_privilege('pg_authid', 'SELECT') AS "showsPassword"
+  FROM pg_roles WHERE rolname !~ '^pg_' ORDER BY 1`;
+
+type Role = { name: string } & Record<'canLogIn' | 'isSuperuser' | 'isNeeded' | 'showsPassword', boolean>;
+
+export interface RolePlan {
+  readonly names: readonly string[];
+  /** It has the verifiers of passwords. */
+  readonly script: string;
+  readonly remarks: readonly string[];
+}
+
+export async function planRoles({ source, target }: Move): Promise<RolePlan> {
+  const roles = await source.rows<Role>(SOURCE_ROLES);
+  const ours = await target.maintenance.rows<{ name: string }>('SELECT rolname AS name FROM pg_roles');
+  const existing = new Set(ours.map(({ name }) => name));
+  const lacking = roles.filter(({ name, isNeeded }) => isNeeded && !existing.has(name));
+  const names = lacking.map(({ name }) => name);
+  const flags = ['--roles-only', '--quote-all-identifiers', '--encoding=UTF8', `--database=${source.name}`];
+  const passwords = roles.every(({ showsPassword }) => showsPassword) ? [] : ['--no-role-passwords'];
+  const dump = await source.run('pg_dumpall', [...flags, ...passwords]);
+  const groups: [string, Role[]][] = [
+    ['these roles become superusers of the cluster', lacking.filter(({ isSuperuser }) => isSuperuser)],
+    [
+      'only a superuser of the source can read passwords, so set them anew for',
+      lacking.filter(({ canLogIn, showsPassword }) => canLogIn && !showsPassword),
+    ],
+    [
+      'these roles exist, and keep the passwords, rights and memberships that they have in the cluster',
+      roles.filter(({ name, isNeeded }) => isNeeded && existing.has(name)),
+    ],
+    [
+      'these roles are left out, since the database gives them no rights of their own',
+      roles.filter(({ name, isNeeded, canLogIn }) => canLogIn && !isNeeded && !existing.has(name)),
+    ],
+  ];
+  return {
+    names,
+    script: statementsFor(dump, new Set(names)).join('\n'),
+    remarks: groups.flatMap(([text, of]) => (of.length === 0 ? [] : `${text}: ${listed(of.map(({ name }) => name))}`)),
+  };
+}
+
+/** Those of pg_dumpall's statements that make and describe these roles, or grant something to them. The grantor may not exist here. */
+export function statementsFor(dump: string, roles: ReadonlySet<string>): string[] {
+  const script = withoutRestriction(dump);
+  return statementsOf(script).flatMap((tokens) => {
+    const indexOf = (word: string): number => tokens.findIndex(({ kind, value }) => kind === 'word' && value === word);
+    const subject = tokens[indexOf(indexOf('grant') === 0 ? 'to' : 'role') + 1];
+    if (subject?.kind !== 'name' || !roles.has(subject.value)) return [];
+    const kept = indexOf('granted') < 0 ? tokens : tokens.slice(0, indexOf('granted'));
+    return `${script.slice(kept[0]?.start, kept.at(-1)?.end)};`;
+  });
+}
