@@ -22,10 +22,10 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
   afterAll(() => Promise.all([cluster?.close(), source?.server.stop()]), DEADLINE_MS);
 
   test('outlasts a failover during the first copy, one while it follows, and a restart of the source', async () => {
-    await source.createBench('bench', 2);
+    await source.createBench('bench');
     const stopLoad = source.load('bench');
     const gateway = cluster.nodes.find((each) => each !== node) as ClusterNode;
-    const failOver = async (primary: ClusterNode): Promise<ClusterNode> => {
+    const failOver = async (primary: ClusterNode): Promise<void> => {
       await cluster.kill(primary);
       await untilGroup(
         cluster,
@@ -33,15 +33,14 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
         (group) => group.availability === 'serving' && group.primary !== primary.id,
       );
       await cluster.start(primary);
-      return untilGroup(cluster, 'a whole group again', isWhole);
     };
     const command = source.move(gateway, 'bench', '--follow');
     const copying =
       "SELECT count(*) FROM pg_stat_activity WHERE query ~ '^COPY public.pgbench_accounts' AND state = 'active'";
     await until('the first copy', () => source.server.sql(copying) !== '0');
-    const second = await failOver(node);
+    await failOver(node);
     await command.printed(READY);
-    await failOver(second);
+    await failOver(await untilGroup(cluster, 'a whole group again', isWhole));
     await stopLoad();
     source.server.signal('SIGINT');
     await source.server.ended();
@@ -52,6 +51,6 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     expect(await command.ended, command.stdout).toMatchObject({ code: 0, stderr: '' });
     expect(await ask(targetUrl(gateway, 'bench'), BENCH_CONTENTS)).toBe(source.server.sql(BENCH_CONTENTS, 'bench'));
     expect(source.leftovers('bench')).toBe('');
-    for (const each of cluster.nodes) expect(each.logTail()).not.toContain('hush');
+    for (const each of cluster.nodes) expect(each.logTail(10_000)).not.toContain('hush');
   });
 });

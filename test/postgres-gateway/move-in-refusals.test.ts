@@ -1,5 +1,5 @@
 /** Moves from a running PostgreSQL that are refused, taken back or given up. */
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
@@ -111,15 +111,34 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
   });
 
   test('finds out beforehand that the cluster cannot log in, and logs no password', async () => {
-    source.create('filed', NOTES);
-    const folder = mkdtempSync(join(tmpdir(), 'folkmoot-passfile-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const file = join(folder, 'passwords');
-    writeFileSync(file, `*:*:*:*:${SOURCE_PASSWORD.replace('\\', '\\\\')}\n`, { mode: 0o600 });
-    const list = [source.url('filed'), `--to=${targetUrl(node, 'filed')}`, '--follow'];
-    const command = importing(list, { FOLKMOOT_SOURCE_PASSWORD: '', PGPASSFILE: file });
+    // The role passes for one that may replicate, as at Amazon RDS.
+    source.create(
+      'barred',
+      `CREATE ROLE rds_replication; CREATE ROLE barred LOGIN PASSWORD $p$${SOURCE_PASSWORD}$p$ IN ROLE rds_replication;
+      ALTER DATABASE barred OWNER TO barred`,
+    );
+    await ask(
+      targetUrl(node, 'postgres'),
+      "CREATE ROLE logged LOGIN SUPERUSER PASSWORD 'postgres'; ALTER ROLE logged SET log_statement = 'all'",
+    );
+    const command = importing([
+      source.url('barred', 'barred'),
+      `--to=${targetUrl(node, 'barred', 'logged')}`,
+      '--follow',
+    ]);
     expect(await refused(command)).toContain('the cluster cannot connect to the source');
-    await expectNoTrace('filed');
+    await until('the error in the log', () => node.logTail(10_000).includes('could not connect to the publisher'));
+    expect(node.logTail(10_000)).not.toMatch(new RegExp(`hush|${Buffer.from('hush').toString('hex')}`));
+    await expectNoTrace('barred');
+  });
+
+  test('refuses a role that is a superuser only in the cluster', async () => {
+    source.create(
+      'clashing',
+      `${NOTES}; CREATE ROLE cassandra; CREATE ROLE guest IN ROLE cassandra; GRANT SELECT ON notes TO guest`,
+    );
+    expect(await refused(source.move(node, 'clashing', '--follow'))).toContain('would gain rights: cassandra.');
+    await expectNoTrace('clashing');
   });
 
   test('refuses a target that has tables or other settings', async () => {
@@ -144,7 +163,7 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
   });
 
   test('is cleaned up by one command in the middle of its first copy, and only for its own target', async () => {
-    // The source's rows were checked before the function became slow, and only in the target.
+    // The source's rows were checked before the function became slow.
     source.create(
       'slow',
       `CREATE FUNCTION slowly() RETURNS bool LANGUAGE sql AS 'SELECT true';

@@ -81,7 +81,7 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     command.signalGroup('SIGINT');
     const { code, stdout, stderr } = await command.ended;
     expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: '' });
-    expect(stdout + node.logTail()).not.toContain('hush');
+    expect(stdout + node.logTail(10_000)).not.toContain('hush');
     expect(source.leftovers('shop')).toBe('');
     expect(source.server.sql('SELECT DISTINCT what FROM audit', 'shop')).toBe('INSERT');
     const facts = `SELECT (SELECT string_agg(name, '' ORDER BY name) FROM names), (SELECT count(*) FROM audit), (TABLE scratch), (TABLE a_outer),

@@ -4,17 +4,17 @@ import { listed } from '../../../base/listed.ts';
 import { differences } from '../database-facts.ts';
 import type { Move } from './move.ts';
 import { OLDEST_SOURCE, obstacles, remarks } from './obstacles.ts';
-import { type Relation, readRelations } from './relations.ts';
+import { heldBy, type Relation, readRelations } from './relations.ts';
 import { planRoles } from './roles.ts';
 import { databaseScript, ownStatements, readSchema } from './schema.ts';
 import type { TargetStanding } from './standing.ts';
 import { trySubscribing } from './subscription.ts';
-import { sourceVersion, surveySource } from './survey.ts';
+import { surveySource, versionOf } from './survey.ts';
 
 /** Resolves with the tables to publish. */
 export async function check(move: Move, standing: TargetStanding): Promise<Relation[]> {
   const { source, print } = move;
-  const version = await sourceVersion(source);
+  const version = await versionOf(source);
   if (version < OLDEST_SOURCE) {
     const text = `the source is PostgreSQL ${version}, and a move needs ${OLDEST_SOURCE} or newer`;
     throw new FolkmootError('BAD_REQUEST', text, 'Import a file of pg_dump instead.');
@@ -26,6 +26,11 @@ export async function check(move: Move, standing: TargetStanding): Promise<Relat
   // Shows that pg_dump is there, is new enough, and may read all.
   await readSchema(source);
   const roles = await planRoles(move);
+  if (roles.clashes.length > 0 && !move.isForced) {
+    refuse(move, [
+      `these roles are superusers in the cluster but not in the source, so their members and functions would gain rights: ${listed(roles.clashes)}. Rename them on one side, or add --force.`,
+    ]);
+  }
   await trySubscribing(move);
   for (const remark of [...roles.remarks, ...remarks(facts, relations)]) print(`note: ${remark}`);
   return relations.filter(({ canFollow }) => canFollow);
@@ -36,7 +41,7 @@ async function obstaclesOfDatabase(move: Move, { subscription }: TargetStanding)
   if (subscription !== undefined) {
     return [`the target has the subscription of a move from ${subscription.source}. Abandon that move.`];
   }
-  const held = (await readRelations(target)).filter(({ filter }) => filter === null).map(({ label }) => label);
+  const held = await heldBy(target);
   if (held.length > 0) {
     return [`the target is not empty: it has ${listed(held)}. Unless its move is finished, name a new database.`];
   }

@@ -17,7 +17,7 @@ export const MOVE_NAME = "'^folkmoot_move_[0-9a-f]{12}$'";
 /** Any number that only moves use. */
 const ADVISORY_LOCK = 0x666f_6c6b_6d76;
 
-export const START_ANEW = 'Run the command with --abandon --force in place of its other flags, and begin again.';
+export const START_ANEW = 'Use --abandon, drop the copy in the target, and begin again.';
 
 export interface Move {
   readonly source: Side;

@@ -6,6 +6,7 @@ import { listed } from '../../../base/listed.ts';
 import { quotedName } from '../database-facts.ts';
 import { check } from './checks.ts';
 import { createPublication, type Move, type MoveRecord, newMoveName, START_ANEW, writeRecord } from './move.ts';
+import { heldBy } from './relations.ts';
 import { dropDatabase, removeFromSource } from './removal.ts';
 import { planRoles } from './roles.ts';
 import { databaseScript, readSchema } from './schema.ts';
@@ -14,6 +15,12 @@ import { ensureSlot, readSlot } from './slots.ts';
 import { readStanding, type Standing } from './standing.ts';
 import { enableSubscription, readSubscription, subscribe } from './subscription.ts';
 import type { TargetFacts } from './survey.ts';
+
+/** What this run has made in the target, and so may drop again. */
+interface Made {
+  roles: readonly string[];
+  hasDatabase: boolean;
+}
 
 /** The checks, and the first change. */
 export async function begin(move: Move, standing: Standing): Promise<void> {
@@ -38,17 +45,17 @@ export async function prepare(move: Move, isNew: boolean): Promise<MoveRecord> {
   }
   let record = found;
   if (record.stage === 'preparing') {
-    const roles: string[] = [];
+    const made: Made = { roles: [], hasDatabase: false };
     if (subscription === undefined) {
-      await furnish(move, record, facts, roles).catch(async (error: unknown) => {
-        throw isNew && !(error instanceof Outage) ? await takeBack(move, found, roles, error) : error;
+      await furnish(move, record, facts, made).catch(async (error: unknown) => {
+        throw isNew && !(error instanceof Outage) ? await takeBack(move, found, made, error) : error;
       });
     }
-    const made = await readSubscription(target);
-    assert(made !== undefined, 'the schema comes with the subscription');
+    const subscribed = await readSubscription(target);
+    assert(subscribed !== undefined, 'the schema comes with the subscription');
     print("creating the slot, which waits for the source's open transactions");
     await ensureSlot(source, record);
-    record = await writeRecord(source, { ...record, stage: 'following', copySlots: made.copySlots });
+    record = await writeRecord(source, { ...record, stage: 'following', copySlots: subscribed.copySlots });
     print(`slot ${record.name} created in the source`);
   }
   await readSlot(source, record);
@@ -66,13 +73,20 @@ export async function bringRoles(move: Move): Promise<readonly string[]> {
   return names;
 }
 
-/** Adds the roles that it creates to `roles`. */
-async function furnish(move: Move, record: MoveRecord, facts: TargetFacts, roles: string[]): Promise<void> {
+async function furnish(move: Move, record: MoveRecord, facts: TargetFacts, made: Made): Promise<void> {
   const { source, target, print } = move;
-  roles.push(...(await bringRoles(move)));
+  if (facts.hasDatabase && (await heldBy(target)).length > 0) {
+    const text = `the target ${target.label} has got tables since the move began`;
+    throw new FolkmootError('CONFLICT', text, 'Use --abandon, and begin again with another database.');
+  }
+  made.roles = await bringRoles(move);
   if (record.createsDatabase) {
-    const statements = (await databaseScript(move)).slice(facts.hasDatabase ? 1 : 0);
-    await target.maintenance.execute(statements.map((statement) => `${statement};`).join('\n'));
+    const [create = '', ...properties] = (await databaseScript(move)).map((statement) => `${statement};\n`);
+    if (!facts.hasDatabase) {
+      await target.maintenance.execute(create);
+      made.hasDatabase = true;
+    }
+    await target.maintenance.execute(properties.join(''));
     print(`database ${target.name} created, with the locale, owner, settings and privileges of the source`);
   }
   await subscribe(move, record.name, await readSchema(source));
@@ -80,11 +94,16 @@ async function furnish(move: Move, record: MoveRecord, facts: TargetFacts, roles
 }
 
 /** Resolves with the error to tell. */
-async function takeBack(move: Move, record: MoveRecord, roles: readonly string[], cause: unknown): Promise<unknown> {
-  const { facts, subscription } = await readStanding(move);
+async function takeBack(
+  move: Move,
+  record: MoveRecord,
+  { roles, hasDatabase }: Made,
+  cause: unknown,
+): Promise<unknown> {
+  const { subscription } = await readStanding(move);
   // A second run has got further.
   if (subscription !== undefined) return cause;
-  if (record.createsDatabase && facts.hasDatabase) await dropDatabase(move);
+  if (hasDatabase) await dropDatabase(move);
   if (roles.length > 0) await move.target.maintenance.execute(`DROP ROLE ${roles.map(quotedName).join(', ')};`);
   await removeFromSource(move, record);
   return new FolkmootError(

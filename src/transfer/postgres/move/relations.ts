@@ -42,6 +42,11 @@ export async function readRelations(side: Side): Promise<Relation[]> {
   }));
 }
 
+/** The labels of the relations that keep a database from counting as empty. */
+export async function heldBy(side: Side): Promise<string[]> {
+  return (await readRelations(side)).filter(({ filter }) => filter === null).map(({ label }) => label);
+}
+
 /** What the target lacks to take the source's rows, or has beyond it. Unlike a dump, this reads the same in all versions. */
 export function shapeDifferences(source: readonly Relation[], target: readonly Relation[]): string[] {
   const [here, there] = [shapesOf(source), shapesOf(target)];

@@ -2,6 +2,7 @@
 import { FolkmootError } from '../../../base/errors.ts';
 import { quotedName } from '../database-facts.ts';
 import { dropPublication, type Move, type MoveRecord, otherTarget, readRecord } from './move.ts';
+import { heldBy } from './relations.ts';
 import { Outage } from './side.ts';
 import { dropSlots } from './slots.ts';
 import { isTargetOf, readTargetStanding } from './standing.ts';
@@ -52,8 +53,10 @@ export async function abandon(move: Move): Promise<boolean> {
   const isOurs = subscription !== undefined && (record !== undefined || subscription.source === source.label);
   if (isOurs) await removeFromTarget(move, subscription.name);
   if (standing?.facts.hasDatabase && (record !== undefined || isOurs)) {
-    // Once the tables were found equal, clients may have begun to use the database.
-    if (move.isForced && record?.createsDatabase && record.stage !== 'verified') await dropDatabase(move);
+    // Once the tables were found equal, clients may have begun to use the database. Without the subscription, it may be another one.
+    const isCopy =
+      record?.createsDatabase && record.stage !== 'verified' && (isOurs || (await heldBy(target)).length === 0);
+    if (move.isForced && isCopy) await dropDatabase(move);
     else print(`The database ${target.name} stays in the target, with what was copied. A new move needs it dropped.`);
   }
   if (record !== undefined) await removeFromSource(move, record);

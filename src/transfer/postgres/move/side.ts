@@ -100,7 +100,7 @@ export class Side {
       const said = error.message.replace(/ (?:CONTEXT|LOCATION|LINE \d+): .*/, '').replace(/^\w+: error: /, '');
       const text = `the ${this.role} ${this.label}: ${said}`;
       // Ctrl-C at a terminal also reaches the programs, which then cancel their statement.
-      const isInterrupted = error.exitCode === null || /^$|^psql failed$|ERROR: 57014:|Cancel request sent/.test(said);
+      const isInterrupted = error.exitCode === null || /^psql failed$|ERROR: 57014:|Cancel request sent/.test(said);
       if (isInterrupted || error.exitCode === PSQL_LOST_CONNECTION || PASSING.test(error.message)) {
         const cure = `Check the URL, the password (FOLKMOOT_${this.role.toUpperCase()}_PASSWORD) and that the server runs.`;
         throw new Outage('UNAVAILABLE', text, cure);

@@ -64,8 +64,8 @@ const relationsWhere = (condition: string): string =>
   `ARRAY(SELECT n.nspname || '.' || c.relname FROM ${USERS_RELATIONS} AND ${condition} ORDER BY 1)`;
 const followedWhere = (condition: string): string => relationsWhere(`${CAN_FOLLOW} AND ${condition}`);
 
-export async function sourceVersion(source: Side): Promise<number> {
-  return (await source.row<{ version: number }>(`SELECT ${VERSION}`)).version;
+export async function versionOf(side: Side): Promise<number> {
+  return (await side.row<{ version: number }>(`SELECT ${VERSION}`)).version;
 }
 
 export function surveySource(source: Side): Promise<SourceFacts> {
