@@ -4,9 +4,9 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, until } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { ask, BENCH_CONTENTS, MovingSource, READY, targetUrl } from '../support/moving-source.ts';
+import { ask, BENCH_CONTENTS, logsOf, MovingSource, READY, targetUrl } from '../support/moving-source.ts';
 import { isWhole, untilGroup } from '../support/postgres-load.ts';
-import { hasPostgres, needsPostgres } from '../support/probes.ts';
+import { GATEWAY_POSTGRES_BIN, hasPostgres, needsPostgres } from '../support/probes.ts';
 
 describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeout: 3 * DEADLINE_MS }, () => {
   let cluster: Cluster;
@@ -15,7 +15,11 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
 
   beforeAll(async () => {
     source = await MovingSource.start();
-    cluster = await createCalmCluster({ nodes: 3, tablets: 1, options: { postgres: 'on' } });
+    cluster = await createCalmCluster({
+      nodes: 3,
+      tablets: 1,
+      options: { postgres: 'on', 'postgres-bin': GATEWAY_POSTGRES_BIN },
+    });
     node = await untilGroup(cluster, 'a whole group', isWhole);
   }, DEADLINE_MS);
   afterEach(killCommands);
@@ -51,6 +55,6 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     expect(await command.ended, command.stdout).toMatchObject({ code: 0, stderr: '' });
     expect(await ask(targetUrl(gateway, 'bench'), BENCH_CONTENTS)).toBe(source.server.sql(BENCH_CONTENTS, 'bench'));
     expect(source.leftovers('bench')).toBe('');
-    for (const each of cluster.nodes) expect(each.logTail(10_000)).not.toContain('hush');
+    for (const each of cluster.nodes) expect(logsOf(each)).not.toContain('hush');
   });
 });

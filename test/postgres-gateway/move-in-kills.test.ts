@@ -6,7 +6,7 @@ import { killCommands } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
 import { ask, BENCH_CONTENTS, MovingSource, READY, targetUrl } from '../support/moving-source.ts';
 import { isWhole, untilGroup } from '../support/postgres-load.ts';
-import { hasPostgres, needsPostgres } from '../support/probes.ts';
+import { GATEWAY_POSTGRES_BIN, hasPostgres, needsPostgres } from '../support/probes.ts';
 
 describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeout: 2 * DEADLINE_MS }, () => {
   let cluster: Cluster;
@@ -15,7 +15,11 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
 
   beforeAll(async () => {
     source = await MovingSource.start();
-    cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' } });
+    cluster = await createCalmCluster({
+      nodes: 1,
+      tablets: 1,
+      options: { postgres: 'on', 'postgres-bin': GATEWAY_POSTGRES_BIN },
+    });
     node = await untilGroup(cluster, 'a whole group', isWhole);
   }, DEADLINE_MS);
   afterEach(killCommands);

@@ -8,9 +8,9 @@ import { postgresProgram } from '../../src/doors/postgres/real-servers.test-supp
 import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, type RunningCommand, until } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { ask, importing, MovingSource, READY, SOURCE_PASSWORD, targetUrl } from '../support/moving-source.ts';
+import { ask, importing, logsOf, MovingSource, READY, SOURCE_PASSWORD, targetUrl } from '../support/moving-source.ts';
 import { isWhole, untilGroup } from '../support/postgres-load.ts';
-import { hasPostgres, needsPostgres } from '../support/probes.ts';
+import { GATEWAY_POSTGRES_BIN, hasPostgres, needsPostgres } from '../support/probes.ts';
 
 const NOTES = 'CREATE TABLE notes (id serial PRIMARY KEY); INSERT INTO notes DEFAULT VALUES';
 
@@ -21,7 +21,11 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
 
   beforeAll(async () => {
     source = await MovingSource.start();
-    cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' } });
+    cluster = await createCalmCluster({
+      nodes: 1,
+      tablets: 1,
+      options: { postgres: 'on', 'postgres-bin': GATEWAY_POSTGRES_BIN },
+    });
     node = await untilGroup(cluster, 'a whole group', isWhole);
   }, DEADLINE_MS);
   afterEach(killCommands);
@@ -127,8 +131,8 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
       '--follow',
     ]);
     expect(await refused(command)).toContain('the cluster cannot connect to the source');
-    await until('the error in the log', () => node.logTail(10_000).includes('could not connect to the publisher'));
-    expect(node.logTail(10_000)).not.toMatch(new RegExp(`hush|${Buffer.from('hush').toString('hex')}`));
+    await until('the error in the log', () => logsOf(node).includes('could not connect to the publisher'));
+    expect(logsOf(node)).not.toMatch(new RegExp(`hush|${Buffer.from('hush').toString('hex')}`));
     await expectNoTrace('barred');
   });
 

@@ -6,9 +6,9 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test 
 import { createCalmCluster } from '../support/calm.ts';
 import { killCommands } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { ask, importing, MovingSource, READY, SOURCE_PASSWORD, targetUrl } from '../support/moving-source.ts';
+import { ask, importing, logsOf, MovingSource, READY, SOURCE_PASSWORD, targetUrl } from '../support/moving-source.ts';
 import { isWhole, untilGroup } from '../support/postgres-load.ts';
-import { hasPostgres, needsPostgres } from '../support/probes.ts';
+import { GATEWAY_POSTGRES_BIN, hasPostgres, needsPostgres } from '../support/probes.ts';
 
 const SHOP = `CREATE EXTENSION citext; CREATE SCHEMA "Odd ""one"; GRANT ALL ON SCHEMA public TO keeper;
   CREATE TYPE mood AS ENUM ('low', 'high');
@@ -37,7 +37,11 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
 
   beforeAll(async () => {
     source = await MovingSource.start("timezone = 'Asia/Tokyo'");
-    cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' } });
+    cluster = await createCalmCluster({
+      nodes: 1,
+      tablets: 1,
+      options: { postgres: 'on', 'postgres-bin': GATEWAY_POSTGRES_BIN },
+    });
     node = await untilGroup(cluster, 'a whole group', isWhole);
   }, DEADLINE_MS);
   afterEach(killCommands);
@@ -81,7 +85,7 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     command.signalGroup('SIGINT');
     const { code, stdout, stderr } = await command.ended;
     expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: '' });
-    expect(stdout + node.logTail(10_000)).not.toContain('hush');
+    expect(stdout + logsOf(node)).not.toContain('hush');
     expect(source.leftovers('shop')).toBe('');
     expect(source.server.sql('SELECT DISTINCT what FROM audit', 'shop')).toBe('INSERT');
     const facts = `SELECT (SELECT string_agg(name, '' ORDER BY name) FROM names), (SELECT count(*) FROM audit), (TABLE scratch), (TABLE a_outer),

@@ -1,7 +1,7 @@
 /** A plain PostgreSQL server on a loopback address of its own, whose databases `folkmoot import` moves into a cluster. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ClusterNode } from 'folkmoot/testing';
@@ -92,6 +92,11 @@ export class MovingSource {
 
 export function targetUrl(node: ClusterNode, database: string, user = 'postgres'): string {
   return `postgres://${user}@${node.host}:${node.ports.postgres}/${encodeURIComponent(database)}`;
+}
+
+/** The node's log and that of its PostgreSQL, from which nothing is taken out. */
+export function logsOf(node: ClusterNode): string {
+  return node.logTail(10_000) + readFileSync(join(node.dataFolder, 'postgres', 'postgres.log'), 'utf8');
 }
 
 export function importing(list: readonly string[], environment: Record<string, string> = {}): RunningCommand {

@@ -19,8 +19,8 @@ import {
 export const APPLICATION = 'folkmoot import';
 
 const PSQL = ['--no-psqlrc', '--quiet', '--no-align', '--tuples-only', '--set=ON_ERROR_STOP=1'];
-/** For the SQLSTATE. */
-const VERBOSE = '--set=VERBOSITY=verbose';
+/** With their SQLSTATE, and without their context, which may quote a password. */
+const ERRORS = ['--set=VERBOSITY=verbose', '--set=SHOW_CONTEXT=never'];
 const PSQL_LOST_CONNECTION = 2;
 const PASSING = /(?:ERROR|FATAL): (?:08...|57P0.|53300|40001):|connection to server|server closed the connection/;
 const RETRY_MS = 1_000;
@@ -84,7 +84,7 @@ export class Side {
       yield Buffer.from(SESSION);
       yield* typeof script === 'string' ? [Buffer.from(`${script}\n`)] : script;
     }
-    await this.run('psql', [...PSQL, VERBOSE, '--output=/dev/null'], { input: input() });
+    await this.run('psql', [...PSQL, ...ERRORS, '--output=/dev/null'], { input: input() });
   }
 
   run(program: string, list: readonly string[], options: RunOptions = {}): Promise<string> {
@@ -97,7 +97,7 @@ export class Side {
       return await work;
     } catch (error) {
       if (!(error instanceof ProgramError)) throw error;
-      const said = error.message.replace(/ (?:CONTEXT|LOCATION|LINE \d+): .*/, '').replace(/^\w+: error: /, '');
+      const said = error.message.replace(/ (?:LOCATION|LINE \d+): .*/, '').replace(/^\w+: error: /, '');
       const text = `the ${this.role} ${this.label}: ${said}`;
       // Ctrl-C at a terminal also reaches the programs, which then cancel their statement.
       const isInterrupted = error.exitCode === null || /^psql failed$|ERROR: 57014:|Cancel request sent/.test(said);
@@ -111,7 +111,7 @@ export class Side {
 
   async #parsed<Row>(session: string, queries: readonly string[]): Promise<Row[]> {
     const input = [session, ...queries.map((query) => `SELECT pg_catalog.to_jsonb(answer) FROM (${query}) answer;\n`)];
-    const lines = (await this.run('psql', [...PSQL, VERBOSE], { input })).split('\n');
+    const lines = (await this.run('psql', [...PSQL, ...ERRORS], { input })).split('\n');
     return lines.filter(Boolean).map((line) => JSON.parse(line));
   }
 }

@@ -78,12 +78,16 @@ function creation(source: Side, name: string): string {
   return withConnection(source, `CREATE SUBSCRIPTION ${name} CONNECTION %L PUBLICATION ${name} WITH (${options})`);
 }
 
-/** Runs a statement in which %L stands for the connection. An error is raised anew, since its context would quote the statement. */
+/**
+ * Runs a statement in which %L stands for the connection. The context of each message about it would quote it, so none is logged or sent,
+ * and an error is raised anew outside it.
+ */
 function withConnection({ database }: Side, statement: string): string {
   const { url } = withDefaults(database, { password: database.password });
   return `CREATE TEMPORARY TABLE folkmoot_connection (hex text) ON COMMIT DROP;
 COPY pg_temp.folkmoot_connection FROM STDIN;\n${Buffer.from(url).toString('hex')}\n\\.
 ${block(`BEGIN
+  SET LOCAL log_min_messages = panic; SET LOCAL client_min_messages = error;
   EXECUTE format(${literal(statement)}, (SELECT convert_from(decode(hex, 'hex'), 'UTF8') FROM pg_temp.folkmoot_connection));
   EXCEPTION WHEN OTHERS OR query_canceled THEN RAISE USING MESSAGE = SQLERRM, ERRCODE = SQLSTATE; END`)}`;
 }
