@@ -35,7 +35,6 @@ export const OPTIONS = {
   ...TARGET_OPTIONS,
   ...STANDBY_OPTIONS,
   ...UP_OPTIONS,
-  json: { ...COMMAND_OPTIONS.json, commands: ['up', ...COMMAND_OPTIONS.json.commands] as const },
 };
 
 export type OptionName = keyof typeof OPTIONS;

@@ -269,7 +269,7 @@ export const COMMAND_OPTIONS = {
     default: false,
     placeholder: '',
     description: 'Print JSON, for scripts.',
-    commands: ['status', 'doctor', 'tablets', 'pg', 'user', 'backup', 'standby'],
+    commands: ['up', 'status', 'doctor', 'tablets', 'pg', 'user', 'backup', 'standby'],
     reloadable: false,
     flagOnly: true,
   },
