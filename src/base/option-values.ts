@@ -17,7 +17,7 @@ import {
   optionsOf,
 } from './options.ts';
 import { allPorts } from './ports.ts';
-import { ownPortsOf, PROCESSES_MAX } from './process-ports.ts';
+import { mappedPortsOf, OWN_PORTS, ownPortsOf, PROCESSES_MAX } from './process-ports.ts';
 import { refuseLostProtection } from './protective-options.ts';
 
 /** No error shows their values. */
@@ -282,14 +282,31 @@ function checkProcessPorts(values: OptionValues): void {
   const numbers = Array.from({ length: (values.processes || PROCESSES_MAX) - 1 }, (_, at) => at + 2);
   const taken = numbers.flatMap((number) => Object.values(ownPortsOf(values['peer-port'], number)));
   const clash = allPorts.find(([, { option }]) => taken.includes(values[option]))?.[1].option;
-  const highest = Math.max(...taken) + Math.max(0, values['announce-peer-port'] - values['peer-port']);
-  if (clash === undefined && highest <= 65_535) return;
-  const problem = clash === undefined ? 'those go beyond 65535' : `${clash} (${values[clash]}) is one of them`;
-  throw new FolkmootError(
-    'OPTION_INVALID',
-    `further processes take the ports that follow peer-port (${values['peer-port']}), and ${problem}`,
-    'Choose another port with --peer-port.',
-  );
+  if (clash !== undefined || Math.max(...taken) > 65_535) {
+    const problem = clash === undefined ? 'those go beyond 65535' : `${clash} (${values[clash]}) is one of them`;
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      `further processes take the ports that follow peer-port (${values['peer-port']}), and ${problem}`,
+      'Choose another port with --peer-port.',
+    );
+  }
+  for (const number of numbers) checkMappedPorts(values, number);
+}
+
+function checkMappedPorts(values: OptionValues, number: number): void {
+  const listening = { peer: values['peer-port'], redis: values['redis-port'], admin: values['admin-port'] };
+  const given = OWN_PORTS.map((name) => [name, values[`announce-${name}-port`]]).filter(([, port]) => port !== 0);
+  const mapped = mappedPortsOf(listening, Object.fromEntries(given), number);
+  for (const name of OWN_PORTS) {
+    const port = mapped[name];
+    if (port === undefined || (port >= 1 && port <= 65_535)) continue;
+    const option = `announce-${mapped.peer === undefined ? name : 'peer'}-port` as const;
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      `further processes follow ${option} (${values[option]}), and process ${number} would be announced at port ${port}, which cannot exist`,
+      `Choose another port with --${option}.`,
+    );
+  }
 }
 
 /** Kubernetes describes a Service `folkmoot-redis` to all pods by FOLKMOOT_REDIS_PORT=tcp://..., FOLKMOOT_REDIS_SERVICE_HOST and more. */

@@ -9,7 +9,7 @@ export const doctorCommand: Command = {
   name: 'doctor',
   summary: 'find current and upcoming problems, and say how to fix them',
   details:
-    'Checks nodes, replicas, zones, disks, clocks, certificates, versions, PostgreSQL and its extensions, backups, full Redis databases and overloaded hash slots, through the node on --host. It works even when a majority of the nodes is down. The exit code is 0 if there is at most advice, 3 if there are warnings, and 1 if there is an error or the node does not answer.\n\nIt also goes through the production checklist: separate machines and their size, TLS, logins and default passwords, a user for applications, --admin-trust, and whether metrics are scraped. The open points are advice. They are printed last, and with --json they are in the field "checklist".',
+    'Checks nodes and their addresses, replicas, zones, disks, clocks, certificates, versions, PostgreSQL and its extensions, backups, full Redis databases and overloaded hash slots, through the node on --host. It works even when a majority of the nodes is down. The exit code is 0 if there is at most advice, 3 if there are warnings, and 1 if there is an error or the node does not answer.\n\nIt also goes through the production checklist: separate machines and their size, TLS, logins and default passwords, a user for applications, --admin-trust, and whether metrics are scraped. The open points are advice. They are printed last, and with --json they are in the field "checklist".',
   async run({ options, print }) {
     const report = await askForReport(adminClient(options));
     const { findings } = report;

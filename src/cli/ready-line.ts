@@ -1,6 +1,6 @@
 /** The one line that scripts wait for. It begins with `ready`; what follows is for people. */
 import { formatAddress } from '../base/network.ts';
-import { allPorts } from '../base/ports.ts';
+import { allPorts, type NodePorts, portsIn } from '../base/ports.ts';
 import type { NodeAddress } from '../node/launch/addresses.ts';
 
 export function readyLine(what: string, nodes: readonly NodeAddress[], hasTls: boolean): string {
@@ -11,4 +11,9 @@ export function readyLine(what: string, nodes: readonly NodeAddress[], hasTls: b
     return `${option.replace(/-port$/, '')}=${places.join(',')}`;
   });
   return `ready ${what} ${places.join(' ')}`;
+}
+
+/** Where a node listens. The cluster knows which doors have stayed closed, but has the announced ports of the others. */
+export function openPorts(wanted: NodePorts, known: NodePorts = wanted): NodePorts {
+  return { ...wanted, ...Object.fromEntries(portsIn(wanted).flatMap(({ name }) => (known[name] ? [] : [[name, 0]]))) };
 }

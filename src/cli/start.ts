@@ -26,7 +26,7 @@ import type { ScheduledBackup } from './backup/scheduled.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { accessRequest, accessWithoutUser } from './first-access.ts';
 import { refuseLocalCluster } from './local-folder.ts';
-import { readyLine } from './ready-line.ts';
+import { openPorts, readyLine } from './ready-line.ts';
 import { asErrorOfProcess, serveSupervisor } from './start/machine-process.ts';
 import type { StartRun } from './start/run-machine.ts';
 import { listenForStop, type StopSignals } from './stop-signals.ts';
@@ -180,8 +180,7 @@ async function serve(
     [
       {
         host: options.listen,
-        // As the cluster knows them: a door may have stayed closed.
-        ports: nodes.find(({ id }) => id === self)?.ports ?? portsFrom(options),
+        ports: openPorts(portsFrom(options), nodes.find(({ id }) => id === self)?.ports),
       },
     ],
     options['tls-dir'] !== undefined,

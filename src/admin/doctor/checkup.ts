@@ -130,6 +130,7 @@ export type FindingCode =
   | 'not-formed'
   | 'node-dead'
   | 'heartbeat-unsent'
+  | 'address-shared'
   | 'node-sick'
   | 'supervisor-silent'
   | 'node-unchecked'

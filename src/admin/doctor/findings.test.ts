@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { NO_PORTS } from '../../base/ports.ts';
+import { NO_PORTS, type NodePorts } from '../../base/ports.ts';
 import type { ClusterStatus, PostgresStatus, TabletStatus } from '../cluster-status.ts';
 import type { Checkup, NodeVitals } from './checkup.ts';
 import { findingsOf } from './findings.ts';
@@ -38,6 +38,10 @@ const STANDBY = {
 
 const nodesIn = (...zones: string[]) =>
   zones.map((zone, at) => ({ id: at + 1, name: `db-${at + 1}`, host: '', alive: true, ports: NO_PORTS, zone }));
+
+/** Three nodes at one host. */
+const nodesWith = (portsOf: (id: number) => Partial<NodePorts>) =>
+  nodesIn('a', 'b', 'c').map((node) => ({ ...node, ports: { ...NO_PORTS, ...portsOf(node.id) } }));
 
 /** A healthy cluster, but for these changes. `vitals` are those of its first node. */
 function checkup(status: Partial<ClusterStatus>, vitals: Partial<NodeVitals> = {}, lastSeal_ms = NOW_MS): Checkup {
@@ -80,6 +84,10 @@ test.each<[string, Checkup]>([
     'error catalog-behind',
     checkup({ nodes: nodesIn('a', 'b', 'c').map((node) => ({ ...node, catalogBehind: node.id === 2 })) }),
   ],
+  ['error address-shared', checkup({ nodes: nodesWith(() => ({ redis: 6_379, cql: 9_042 })) })],
+  ['error address-shared', checkup({ nodes: nodesWith((id) => ({ redis: 7_000 + id, cql: 7_002 + id })) })],
+  ['advice address-shared', checkup({ nodes: nodesWith((id) => ({ redis: 7_000 + id, postgres: 5_432 })) })],
+  ['', checkup({ nodes: nodesWith((id) => ({ redis: 7_000 + id, peer: 7_071 })) })],
   ['warning disk-low', checkup({}, { disk: { free_bytes: 1e9, size_bytes: 10e9 } })],
   ['warning clock-skew', checkup({}, { clockAhead_ms: -5_000 })],
   ['warning certificate-expiry', checkup({}, { certificateExpires_ms: NOW_MS + 20 * DAY_MS })],

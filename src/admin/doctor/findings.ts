@@ -2,6 +2,7 @@
 
 import { CUT_OFF_CURE, CUT_OFF_EFFECT, cutOffProblem, isCutOff } from '../cut-off.ts';
 import { preferredZoneFindings } from '../preferred-zone.ts';
+import { addressFindings } from './address-findings.ts';
 import { backupFindings } from './backup-findings.ts';
 import type { Checkup, Finding, Severity } from './checkup.ts';
 import { postgresFindings } from './data-findings.ts';
@@ -21,6 +22,7 @@ const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   deadNodeFindings,
   uncheckedFindings,
   memberFindings,
+  addressFindings,
   postgresFindings,
   machineFindings,
   versionFindings,

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { mergeMetrics } from '../../admin/merge-metrics.ts';
 import { resolveOptions } from '../../base/option-values.ts';
+import type { NodePorts } from '../../base/ports.ts';
 import { ownPortsOf, PROCESSES_MAX } from '../../base/process-ports.ts';
 import { completeNodeOptions } from '../options.ts';
 import { afterEnd, type Ending, restartPause_ms } from './after-end.ts';
@@ -93,6 +94,23 @@ test('behind a port mapping, a further process is announced in the mapped range 
     ports: { peer: 7_073, redis: 7_105, admin: 7_137, cql: 9_042, redisSingle: 6_380, postgres: 0 },
     announce: { host: 'db.example', ports: { peer: 17_073, redis: 17_105, admin: 17_137, cql: 19_042 } },
   });
+});
+
+test('without a mapped peer port, the ports of a further process are moved as far as those of its machine', () => {
+  const announced = (ports: Partial<NodePorts>) =>
+    optionsOfProcess(completeNodeOptions({ dataFolder: '/data', announce: { host: 'db.example', ports } }), 2).announce;
+  expect(announced({ redis: 16_379 })).toEqual({ host: 'db.example', ports: { redis: 17_104 } });
+  expect(announced({ redis: 7_001, admin: 8_070 })?.ports).toEqual({ redis: 7_726, admin: 8_136 });
+  expect(announced({})?.ports).toEqual({});
+});
+
+test('a mapping that would move a further process out of the range of ports is refused', () => {
+  const resolve = (flags: Record<string, string>) => () =>
+    resolveOptions('start', { flags: { processes: '2', ...flags }, environment: {} });
+  expect(resolve({ 'announce-redis-port': '65000' })).toThrow('announce-redis-port (65000)');
+  expect(resolve({ 'redis-port': '9000', 'announce-redis-port': '80' })).toThrow('announce-redis-port (80)');
+  expect(resolve({ 'announce-peer-port': '65500' })).toThrow('announce-peer-port (65500)');
+  expect(resolve({ 'announce-redis-port': '65000', 'announce-peer-port': '17071' })).not.toThrow();
 });
 
 test('merged metrics keep the samples of a metric together, under one head', () => {

@@ -1,8 +1,8 @@
 /** From the options of a machine to those of one of its processes. Pure. */
 import { isWildcard } from '../../base/address.ts';
 import { formatAddress } from '../../base/network.ts';
-import { NO_PORTS } from '../../base/ports.ts';
-import { ownPortsOf } from '../../base/process-ports.ts';
+import { NO_PORTS, type NodePorts } from '../../base/ports.ts';
+import { mappedPortsOf, ownPortsOf } from '../../base/process-ports.ts';
 import type { Self } from '../../cluster/membership/cluster-options.ts';
 import { addressOf, nameOf } from '../node-address.ts';
 import type { Announce, NodeOptions } from '../node-api.ts';
@@ -26,7 +26,7 @@ export function optionsOfProcess(machine: NodeOptions, number: number): NodeOpti
     adminNames: [...adminNames, nameOf(machine)],
     dataFolder: processFolder(dataFolder, number),
     ports: { ...NO_PORTS, redisSingle: ports.redisSingle, cql: ports.cql, ...ownPortsOf(ports.peer, number) },
-    announce: announce && announceOfProcess(announce, number),
+    announce: announce && announceOfProcess(announce, ports, number),
     join: [first, ...machine.join.filter((member) => member !== first)],
     autoInit: false,
     postgres: 'off',
@@ -41,15 +41,14 @@ export function machineFieldsOf(place: ProcessPlace | undefined): Pick<Self, 'si
   return wanted > 1 ? { processes: wanted } : {};
 }
 
-/** A mapping of the peer port is taken to map the whole range that follows it. */
-function announceOfProcess({ host, ports = {} }: Announce, number: number): Announce {
-  const { redisSingle, cql, peer } = ports;
+function announceOfProcess({ host, ports = {} }: Announce, listening: NodePorts, number: number): Announce {
+  const { redisSingle, cql } = ports;
   return {
     host,
     ports: {
       ...(redisSingle !== undefined && { redisSingle }),
       ...(cql !== undefined && { cql }),
-      ...(peer !== undefined && ownPortsOf(peer, number)),
+      ...mappedPortsOf(listening, ports, number),
     },
   };
 }
