@@ -85,6 +85,7 @@ const source: AdminSource = {
   resetRedisSetting: async () => undefined,
   groupsToJoin: () => [],
   whyNodeIsNotReady: () => [],
+  leaseState: () => 'held',
   removeNode: async () => undefined,
   block: (nodes, deafTo) => {
     calls.push(`block ${nodes.join(' ')}, deaf to ${deafTo.join(' ')}`);

@@ -3,6 +3,7 @@
 import type { ErrorCode } from '../base/errors.ts';
 import type { Obstacle, PlannedOptions } from '../base/obstacles.ts';
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
+import type { LeaseState } from '../cluster/catalog/catalog-lease.ts';
 import type { FinishedUpgrade } from '../cluster/membership/upgrade-finish.ts';
 import type { Reshaper } from '../cluster/reshape/reshaper.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
@@ -69,6 +70,8 @@ export interface AdminSource {
   ready(): boolean;
   /** What keeps this node itself from serving; empty when nothing does. */
   whyNodeIsNotReady(): readonly string[];
+  /** Whether this node may act on its users and schemas. */
+  leaseState(): LeaseState;
   /** The groups of PostgreSQL servers that are going to take this node in, and have not yet. */
   groupsToJoin(): readonly number[];
   /** Whether the process works at all: not wedged, disk writable. */

@@ -1,6 +1,7 @@
 /** The probes that tell this node's readiness from the cluster's health. `/readyz` asks for both at once. */
 
 import { processesOf } from '../cluster/machines.ts';
+import type { AdminSource } from './admin-source.ts';
 import { type ClusterStatus, postgresGroupsOf } from './cluster-status.ts';
 import { cutOffProblem, isCutOff } from './cut-off.ts';
 import { siblingProblems } from './machine-probes.ts';
@@ -13,9 +14,11 @@ export const PROBE_ROUTES: readonly Route[] = [
     access: 'everybody',
     path: '/readyz/node',
     summary:
-      'Whether this node can serve and has caught up, whatever the state of the others: 200, or 503 with reasons. For load balancers. With `?standby`, it also waits after a start until its PostgreSQL standbys have caught up, where they have a primary.',
+      'Whether this node can serve and has caught up, whatever the state of the others: 200, or 503 with reasons. For load balancers. With `?standby`, it also waits after a start until its PostgreSQL standbys have caught up, where they have a primary. With `?sessions`, a node that should get no new sessions but still serves those that it has, such as a drained one, answers 404.',
     async answer(source, { search }) {
       const reasons = [...source.whyNodeIsNotReady(), ...(await siblingProblems(source, 'notReady'))];
+      if (reasons.length > 0 && search.has('sessions') && keepsSessions(source))
+        return json(404, { ok: false, reasons });
       return verdict(reasons.length === 0 && search.has('standby') ? await standbyProblemsAtStart(source) : reasons);
     },
   },
@@ -49,6 +52,15 @@ export const PROBE_ROUTES: readonly Route[] = [
     answer: (source) => verdict(clusterProblems(source.status())),
   },
 ];
+
+/**
+ * A balancer ends the sessions of a node that answers 503, and their writes then have unknown outcomes. So a lapsed lease, for which
+ * requests only wait, counts at once only where no majority could renew it.
+ */
+function keepsSessions(source: AdminSource): boolean {
+  const lease = source.leaseState();
+  return source.healthy().ok && (lease === 'held' || (lease === 'renewing' && !isCutOff(source.status())));
+}
 
 function verdict(reasons: readonly string[]): RouteReply {
   return json(reasons.length === 0 ? 200 : 503, { ok: reasons.length === 0, reasons });

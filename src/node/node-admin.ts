@@ -10,6 +10,7 @@ import { LinkDelays } from '../base/link-delays.ts';
 import type { Obstacle } from '../base/obstacles.ts';
 import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
 import { changeUser, listUsers, setsRule, type UserChange, type UserRow } from '../cluster/access/users.ts';
+import type { LeaseState } from '../cluster/catalog/catalog-lease.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import { ConsoleService } from '../console-api/console-service.ts';
 import type { SessionFilter } from '../doors/postgres/gateway-peers.ts';
@@ -97,6 +98,10 @@ export class NodeAdmin implements AdminSource {
 
   whyNodeIsNotReady(): readonly string[] {
     return this.#life.whyNodeIsNotReady();
+  }
+
+  leaseState(): LeaseState {
+    return this.#parts.cluster.catalog.lease.state;
   }
 
   healthy(): HealthReport {
