@@ -9,6 +9,7 @@ import { demoCommand } from './demo.ts';
 import { doctorCommand } from './doctor.ts';
 import { drainCommand } from './drain.ts';
 import { exportCommand } from './export.ts';
+import { haproxyCommand } from './haproxy.ts';
 import { importCommand } from './import.ts';
 import { initCommand } from './init.ts';
 import { pgCommand } from './pg.ts';
@@ -48,6 +49,7 @@ export const COMMANDS: readonly Command[] = [
   redisCommand,
   userCommand,
   certCommand,
+  haproxyCommand,
   backupCommand,
   restoreCommand,
   standbyCommand,

@@ -21,6 +21,7 @@ export type CommandName =
   | 'pg'
   | 'user'
   | 'cert'
+  | 'haproxy'
   | 'backup'
   | 'restore'
   | 'standby'
@@ -85,6 +86,7 @@ export const CLIENT: readonly CommandName[] = [
   'upgrade',
   'pg',
   'user',
+  'haproxy',
   'backup',
   'restore',
   'standby',

@@ -1,0 +1,92 @@
+/** `folkmoot haproxy` for a balancer on a machine of its own, and for names that HAProxy would not take. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { resolveOptions } from '../../src/base/option-values.ts';
+import { portsBy } from '../../src/base/ports.ts';
+import { balancerFor } from '../../src/cli/haproxy/balancer.ts';
+import { configurationLines } from '../../src/cli/haproxy/configuration.ts';
+import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
+import { folkmoot } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
+import { addressIn, GuardedNode, NETWORKS, PASSWORD } from '../support/guarded-node.ts';
+import { bindFlags, Haproxy, hasHaproxy, needsHaproxy } from '../support/haproxy.ts';
+import { closeSockets, isLetIn, portsOf } from '../support/logins.ts';
+import { hasPostgres } from '../support/probes.ts';
+
+describe.skipIf(!hasHaproxy)(`with the PROXY protocol and TLS${needsHaproxy}`, () => {
+  const admin = { user: 'admin', password: PASSWORD };
+  let node: GuardedNode;
+  let front: NodeAddress;
+  let balancer: Haproxy;
+
+  beforeAll(async () => {
+    const [own, other] = (await freeAddresses(2, 0, true)) as [NodeAddress, NodeAddress];
+    front = other;
+    node = await GuardedNode.make(own);
+    await node.cert(`--alt-names=${front.host}`);
+    await node.start(hasPostgres, '--processes=2', '--name=Café #1');
+    const printed = await node.command('haproxy', ...bindFlags(front), '--proxy-protocol');
+    expect(printed).toMatchObject({ code: 0, stderr: '' });
+    // This stands in for the address of the balancer's machine.
+    const source = `$&\n  source ${addressIn(NETWORKS.balancers)}`;
+    balancer = new Haproxy(printed.stdout.replace(/^defaults .*$/m, source));
+    await vi.waitFor(async () => {
+      expect(await balancer.column('folkmoot-nodes', 'check_status')).toEqual(['L7OK']);
+    }, DEADLINE_MS);
+  });
+
+  afterAll(async () => {
+    closeSockets();
+    await balancer?.close();
+    await node?.close();
+  });
+
+  test("clients verify the node's certificate under the balancer's name", async () => {
+    const { host, ports } = front;
+    const tls = { host, ca: node.target.ca };
+    const redis = new Redis({ host, port: ports.redisSingle, tls, username: 'admin', password: PASSWORD });
+    onTestFinished(() => redis.disconnect());
+    expect(await redis.acl('WHOAMI')).toBe('admin');
+    if (!hasPostgres) return;
+    const pool = new pg.Pool({ host, port: ports.postgres, ssl: tls, database: 'postgres', ...admin });
+    onTestFinished(() => pool.end());
+    expect((await pool.query('SELECT current_user')).rows).toEqual([{ current_user: 'admin' }]);
+  });
+
+  const doors = portsOf(hasPostgres).filter(({ key }) => ['redisSingle', 'postgres', 'postgresRead'].includes(key));
+  test.each(doors)('rules go by the address of the client at $name', async (port) => {
+    await node.user('networks', 'admin', `${NETWORKS.office}.0.0/16`);
+    const target = { ...node.target, ...front };
+    expect(await isLetIn(port, target, { ...admin, from: addressIn(NETWORKS.office) })).toBe(true);
+    expect(await isLetIn(port, target, { ...admin, from: addressIn(NETWORKS.outside) })).toBe(false);
+  });
+
+  test('the health checks are not taken for refused connections', async () => {
+    expect(await balancer.column('folkmoot-nodes', 'status')).toEqual(['UP']);
+    expect(node.log).not.toContain('a connection was refused');
+    expect(readFileSync(join(node.folder, 'audit'), 'utf8')).not.toContain('connection-refused');
+  });
+});
+
+test.skipIf(!hasHaproxy).each([[{}], [{ bind: '::', 'proxy-protocol': true, ca: 'ca.crt' }], [{ bind: '0.0.0.0' }]])(
+  `HAProxy takes any names of nodes, and addresses of IPv6, with %o${needsHaproxy}`,
+  async (flags) => {
+    const names = ['a b', 'a#b', 'a\nlisten x', '"$HOME', "'\\", '東京', '大阪', 'x'.repeat(300)];
+    const ports = portsBy((spec) => spec.default);
+    const nodes = names.map((name, at) => ({ id: at + 1, name, host: `2001:db8::${at + 1}`, alive: true, ports }));
+    const { values } = resolveOptions('haproxy', { flags, environment: {} });
+    // With -c it only reads the configuration.
+    const balancer = new Haproxy(`${configurationLines(balancerFor(nodes, values)).join('\n')}\n`, '-c');
+    onTestFinished(() => balancer.close());
+    expect(await balancer.ended).toMatchObject({ code: 0, stderr: '' });
+  },
+);
+
+test('the PROXY protocol is refused beside the application, and nothing is printed', async () => {
+  const [{ host, ports }] = (await freeAddresses(1)) as [NodeAddress];
+  const result = await folkmoot('haproxy', `--host=${host}:${ports.admin}`, '--proxy-protocol');
+  expect(result).toMatchObject({ code: 2, stdout: '', stderr: expect.stringContaining('a machine of its own') });
+});
