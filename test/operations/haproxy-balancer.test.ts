@@ -64,7 +64,22 @@ describe.skipIf(!hasHaproxy)(`with the PROXY protocol and TLS${needsHaproxy}`, (
     expect(await isLetIn(port, target, { ...admin, from: addressIn(NETWORKS.outside) })).toBe(false);
   });
 
-  test('the health checks are not taken for refused connections', async () => {
+  test('health checks are not taken for refused connections, also those that only connect and reset', async () => {
+    const { host, ports } = node.address;
+    // Only some resets arrive before the node has accepted the connection.
+    const servers = Array.from({ length: 40 }, (_, n) => `  server ${n} ${host}:${ports.redis}`);
+    const plain = new Haproxy(`defaults
+  timeout connect 60s
+  timeout client 60s
+  timeout server 60s
+listen plain
+  bind ${front.host}:${front.ports.redis}
+  default-server source ${addressIn(NETWORKS.balancers)} send-proxy-v2 check inter 300ms
+${servers.join('\n')}\n`);
+    onTestFinished(() => plain.close());
+    await expect.poll(() => plain.column('plain', 'check_status')).toEqual(servers.map(() => 'L4OK'));
+    // The node has dealt with the checks when it answers what came after them.
+    await node.admin.status();
     expect(await balancer.column('folkmoot-nodes', 'status')).toEqual(['UP']);
     expect(node.log).not.toContain('a connection was refused');
     expect(readFileSync(join(node.folder, 'audit'), 'utf8')).not.toContain('connection-refused');

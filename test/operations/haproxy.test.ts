@@ -105,32 +105,35 @@ describe.skipIf(!hasHaproxy || !hasPostgres).each([
     await expect(all.readers[0]?.query('DELETE FROM visits')).rejects.toMatchObject({ code: '25006' });
   });
 
-  test('a drained node keeps its sessions, and gets no new ones', async () => {
-    const { postgres } = await cluster.status();
-    const node = cluster.nodes.find(({ id }) => id !== postgres?.primary) as ClusterNode;
-    const all = await sessions();
-    expect(await command(node, 'drain', node.name)).toMatchObject({ code: 0 });
-    await expect.poll(() => stateOf(node)).toMatch(/^(NOLB|DOWN)$/);
-    await expectService(all);
-    expect(all.cut).toBe(0);
-    for (let n = 0; n < 4; n++) await redisClient().ping();
-    expect((await balancer.column('folkmoot-redis', 'scur')).sort()).toEqual(['1', '3', '3']);
-    expect(await command(node, 'drain', node.name, '--undo')).toMatchObject({ code: 0 });
-  });
+  // TLS makes no difference to these two.
+  if (!tls) {
+    test('a drained node keeps its sessions, and gets no new ones', async () => {
+      const { postgres } = await cluster.status();
+      const node = cluster.nodes.find(({ id }) => id !== postgres?.primary) as ClusterNode;
+      const all = await sessions();
+      expect(await command(node, 'drain', node.name)).toMatchObject({ code: 0 });
+      await expect.poll(() => stateOf(node)).toMatch(/^(NOLB|DOWN)$/);
+      await expectService(all);
+      expect(all.cut).toBe(0);
+      for (let n = 0; n < 4; n++) await redisClient().ping();
+      expect((await balancer.column('folkmoot-redis', 'scur')).sort()).toEqual(['1', '3', '3']);
+      expect(await command(node, 'drain', node.name, '--undo')).toMatchObject({ code: 0 });
+    });
 
-  test('the sessions of a node that is cut off from the others move to them', async () => {
-    const { postgres } = await cluster.status();
-    const node = cluster.nodes.find(({ id }) => id !== postgres?.primary) as ClusterNode;
-    const all = await sessions();
-    await cluster.partition(
-      [node],
-      cluster.nodes.filter((other) => other !== node),
-    );
-    await expect.poll(() => stateOf(node)).toBe('DOWN');
-    await expectService(all);
-    await cluster.heal();
-    await cluster.waitFor(({ postgres }) => postgres?.servers.filter(({ role }) => role === 'standby').length === 2);
-  });
+    test('the sessions of a node that is cut off from the others move to them', async () => {
+      const { postgres } = await cluster.status();
+      const node = cluster.nodes.find(({ id }) => id !== postgres?.primary) as ClusterNode;
+      const all = await sessions();
+      await cluster.partition(
+        [node],
+        cluster.nodes.filter((other) => other !== node),
+      );
+      await expect.poll(() => stateOf(node)).toBe('DOWN');
+      await expectService(all);
+      await cluster.heal();
+      await cluster.waitFor(({ postgres }) => postgres?.servers.filter(({ role }) => role === 'standby').length === 2);
+    });
+  }
 
   test('when the node of the primary falls silent, all clients work again, and later the node is taken back', async () => {
     const { postgres } = await cluster.status();
