@@ -66,8 +66,11 @@ describe.skipIf(!hasHaproxy)(`with the PROXY protocol and TLS${needsHaproxy}`, (
 
   test('health checks are not taken for refused connections, also those that only connect and reset', async () => {
     const { host, ports } = node.address;
-    // Only some resets arrive before the node has accepted the connection.
-    const servers = Array.from({ length: 40 }, (_, n) => `  server ${n} ${host}:${ports.redis}`);
+    expect(await balancer.column('folkmoot-nodes', 'status')).toEqual(['UP']);
+    // So that the resets arrive before the node accepts the connections.
+    node.signal('SIGSTOP');
+    onTestFinished(() => node.signal('SIGCONT'));
+    const servers = Array.from({ length: 10 }, (_, n) => `  server ${n} ${host}:${ports.redis}`);
     const plain = new Haproxy(`defaults
   timeout connect 60s
   timeout client 60s
@@ -78,9 +81,10 @@ listen plain
 ${servers.join('\n')}\n`);
     onTestFinished(() => plain.close());
     await expect.poll(() => plain.column('plain', 'check_status')).toEqual(servers.map(() => 'L4OK'));
-    // The node has dealt with the checks when it answers what came after them.
-    await node.admin.status();
-    expect(await balancer.column('folkmoot-nodes', 'status')).toEqual(['UP']);
+    node.signal('SIGCONT');
+    // The node has dealt with the checks when it serves a connection that came after them.
+    const attempt = { ...admin, from: addressIn(NETWORKS.office) };
+    for (const port of portsOf(false)) await isLetIn(port, node.target, attempt);
     expect(node.log).not.toContain('a connection was refused');
     expect(readFileSync(join(node.folder, 'audit'), 'utf8')).not.toContain('connection-refused');
   });

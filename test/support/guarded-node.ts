@@ -105,6 +105,11 @@ export class GuardedNode {
     if (hasSql) await vi.waitFor(() => sessionAt(SQL, this.target, { user: 'admin', password: PASSWORD }), DEADLINE_MS);
   }
 
+  /** To all its processes. */
+  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#command?.signalGroup(signal);
+  }
+
   command(...words: readonly string[]): Promise<Result> {
     const ca = this.#ca === undefined ? [] : [`--ca=${join(this.certificates, 'ca.crt')}`];
     return folkmoot(...words, `--host=${this.address.host}`, `--admin-port=${this.address.ports.admin}`, ...ca);
