@@ -11,6 +11,7 @@ import { BACKUP_OPTIONS } from './options/backup-options.ts';
 import { TARGET_OPTIONS } from './options/backup-target-options.ts';
 import { CLUSTER_OPTIONS } from './options/cluster-options.ts';
 import { COMMAND_OPTIONS } from './options/command-options.ts';
+import { HAPROXY_OPTIONS } from './options/haproxy-options.ts';
 import { LIMIT_OPTIONS } from './options/limit-options.ts';
 import { LOGGING_OPTIONS } from './options/logging-options.ts';
 import { NODE_OPTIONS } from './options/node-options.ts';
@@ -31,6 +32,7 @@ export const OPTIONS = {
   ...LIMIT_OPTIONS,
   ...LOGGING_OPTIONS,
   ...COMMAND_OPTIONS,
+  ...HAPROXY_OPTIONS,
   ...BACKUP_OPTIONS,
   ...TARGET_OPTIONS,
   ...STANDBY_OPTIONS,
