@@ -6,7 +6,7 @@ import type { SealRef } from './repository/types.ts';
 const GAP_MS_MAX = 60_000;
 
 /** In words; null when the seal is close enough. */
-export function gapBefore(time_ms: number | undefined, seal: SealRef): string | null {
+export function gapBefore(time_ms: number | undefined, seal: Pick<SealRef, 'time_ms'>): string | null {
   if (time_ms === undefined || time_ms - seal.time_ms <= GAP_MS_MAX) return null;
   const minutes = Math.round((time_ms - seal.time_ms) / 60_000);
   const gap = minutes < 120 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
@@ -14,7 +14,7 @@ export function gapBefore(time_ms: number | undefined, seal: SealRef): string | 
 }
 
 /** For a restore beside live data. To name the seal's own time confirms it. */
-export function checkCovered(time_ms: number | undefined, seal: SealRef): void {
+export function checkCovered(time_ms: number | undefined, seal: Pick<SealRef, 'time_ms'>): void {
   const gap = gapBefore(time_ms, seal);
   if (gap === null) return;
   throw new FolkmootError(

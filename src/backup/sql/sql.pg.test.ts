@@ -93,6 +93,10 @@ async function backupOf(first: PostgresServer, folder: string) {
   };
 }
 
+async function now_us(server: PostgresServer): Promise<number> {
+  return Number(await oneValue(server, 'SELECT (extract(epoch FROM clock_timestamp()) * 1e6)::bigint'));
+}
+
 describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
 
@@ -136,8 +140,6 @@ describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, (
     const b = await rig.standby('b', a);
     const backup = await backupOf(a, rig.folder);
     await backup.seal(Date.now());
-    const now_us = async (server: PostgresServer) =>
-      Number(await oneValue(server, 'SELECT (extract(epoch FROM clock_timestamp()) * 1e6)::bigint'));
     const instants = [await now_us(a)];
     // The records of rows, and the commits with their subtransactions, reach over several pages.
     const insert = async (server: PostgresServer, n: number): Promise<void> => {
@@ -161,6 +163,28 @@ describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, (
     expect(backup.warnings()).toEqual([]);
     await backup.restore.restoreDatabase('postgres', 'late', await now_us(b), true);
     expect(backup.warnings()).toEqual([expect.stringContaining('the log in the backup ends there')]);
+  });
+
+  test.each([
+    ['behind', -30_000],
+    ['ahead of', 30_000],
+  ])("find the instant although the clock of the seals is %s the primary's", async (_, shift_ms) => {
+    const a = await rig.primary('a');
+    await a.query('CREATE TABLE t (n int)');
+    const backup = await backupOf(a, rig.folder);
+    await backup.seal(Date.now() - 40_000);
+    const instants: number[] = [];
+    for (let n = 0; n < 3; n += 1) {
+      await a.query('INSERT INTO t VALUES (1)');
+      instants.push(await now_us(a));
+      await a.query('INSERT INTO t VALUES (2)');
+      await backup.seal(Date.now() + shift_ms);
+    }
+    await backup.restore.restoreDatabase('postgres', 'was', instants[1]);
+    expect(await a.query('SELECT count(*) FROM public.t', 'was')).toEqual([['3']]);
+    expect(backup.warnings().filter((line) => line.includes('--time'))).toEqual([]);
+    const beforeBase = backup.restore.restoreDatabase('postgres', 'early', (instants[0] as number) - 35e6, true);
+    await expect(beforeBase).rejects.toThrow('may have later commits');
   });
 
   test('have the databases of the mark, and give none a name that another group has', async () => {
