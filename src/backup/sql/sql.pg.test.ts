@@ -187,6 +187,21 @@ describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, (
     await expect(beforeBase).rejects.toThrow('may have later commits');
   });
 
+  test('restore a database by the name that it had at the instant', async () => {
+    const a = await rig.primary('a');
+    await a.query('CREATE DATABASE shop');
+    const backup = await backupOf(a, rig.folder);
+    await backup.seal(Date.now());
+    await a.query('ALTER DATABASE shop RENAME TO store');
+    const time_us = await now_us(a);
+    await backup.seal(Date.now() + 1);
+    await backup.restore.restoreDatabase('store', 'was', time_us);
+    await expect(backup.restore.restoreDatabase('shop', 'shop', time_us)).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+      cure: expect.stringContaining('--time'),
+    });
+  });
+
   test('have the databases of the mark, and give none a name that another group has', async () => {
     const a = await rig.primary('a');
     await a.query('CREATE DATABASE shop');

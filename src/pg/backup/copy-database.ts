@@ -10,7 +10,7 @@ import { makePrivate, SOCKET_NAME } from '../server/folders.ts';
 import type { Row } from '../server/local-server.ts';
 import type { RecoveryPlace } from '../server/postgres-server.ts';
 import { runProgram } from '../server/programs.ts';
-import { WireClient } from '../server/wire-client.ts';
+import { PostgresError, WireClient } from '../server/wire-client.ts';
 import { OWN_SEARCH_PATH, setSearchPath } from './dump-search-path.ts';
 
 export interface DatabaseCopy extends RecoveryPlace {
@@ -26,6 +26,7 @@ export interface DatabaseCopy extends RecoveryPlace {
 const ROLLBACKS =
   "SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts WHERE database = current_database()";
 
+const NO_SUCH_DATABASE = '3D000';
 const RESTORE_FLAGS = ['--create', '--exit-on-error', '--no-subscriptions', '--no-tablespaces'];
 
 export async function copyDatabase(copy: DatabaseCopy): Promise<void> {
@@ -64,6 +65,10 @@ export async function copyDatabase(copy: DatabaseCopy): Promise<void> {
   } catch (cause) {
     if (!signal.aborted) await execute(folders.socket, 'postgres', drop).catch(() => undefined);
     if (cause === taken) throw taken;
+    if (cause instanceof PostgresError && cause.sqlstate === NO_SUCH_DATABASE) {
+      const cure = 'It was created, renamed or dropped close to that time. Choose another --time.';
+      throw new FolkmootError('NOT_FOUND', `the backup has no database "${name}" at that instant`, cure, { cause });
+    }
     const text = `the database "${name}" was not restored: ${(cause as Error).message}`;
     throw new FolkmootError('BAD_REQUEST', text, 'Provide the roles and extensions that it uses, and try again.', {
       cause,
