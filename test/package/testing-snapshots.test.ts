@@ -201,6 +201,28 @@ describe.skipIf(!hasPostgres).each([
   });
 
   if (nodes === 1)
+    test.each([
+      ["CREATE TABLE x (a text, b text); INSERT INTO x VALUES ('a', 'b')", 'ALTER TABLE x DROP a, ADD a text'],
+      ['CREATE TYPE x AS (a text, b text)', 'ALTER TYPE x DROP ATTRIBUTE a, ADD ATTRIBUTE a text'],
+      ['CREATE DOMAIN x AS int CHECK (VALUE > 0)', 'ALTER DOMAIN x DROP CONSTRAINT x_check'],
+      ['CREATE SEQUENCE x', 'ALTER SEQUENCE x INCREMENT 5'],
+      [
+        'CREATE TABLE p (n int) PARTITION BY LIST (n); CREATE TABLE x PARTITION OF p DEFAULT',
+        'ALTER TABLE p DETACH PARTITION x',
+      ],
+      ['CREATE TABLE x (n int REFERENCES users)', 'ALTER TABLE x DISABLE TRIGGER ALL'],
+      ['CREATE TABLE x (); ALTER TABLE x FORCE ROW LEVEL SECURITY', 'ALTER TABLE x NO FORCE ROW LEVEL SECURITY'],
+      ['CREATE TABLE x (); CREATE POLICY p ON x USING (true)', 'ALTER POLICY p ON x TO postgres'],
+      ['CREATE VIEW x WITH (security_invoker) AS SELECT 1', 'ALTER VIEW x RESET (security_invoker)'],
+    ])('after %s, it does not overlook %s', async (create, alter) => {
+      onTestFinished(() => cluster.restore(seed).then(async () => void (await cluster.snapshot())));
+      await sql.query(create);
+      await cluster.snapshot();
+      await sql.query(alter);
+      await expect(cluster.restore()).rejects.toThrow(/public\.x .*altered or dropped/);
+    });
+
+  if (nodes === 1)
     test('a lock that a test has left is named', async () => {
       await sql.query('INSERT INTO orders (buyer) VALUES (2)');
       const careless = await sql.connect();
