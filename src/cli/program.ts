@@ -23,6 +23,9 @@ import {
 } from './command.ts';
 import { loadClientOptions } from './own-node.ts';
 
+/** They name what belongs to a lasting cluster. A program's throwaway cluster takes them only as flags, so that no test reads or writes there. */
+const OF_EVERYDAY_CLUSTER: readonly OptionName[] = ['data', 'config', 'backup-to', 'standby-of', 'audit-log'];
+
 export interface Output {
   out(text: string): void;
   err(text: string): void;
@@ -198,10 +201,9 @@ async function runCommand(
   environment: Environment,
   output: Output,
 ): Promise<number> {
-  // A program's throwaway cluster must not be the one that the environment or its config file names for everyday use.
   const isForProgram = command.argument?.isProgram === true && words.length > 0;
   const variables = isForProgram
-    ? { ...environment, [environmentName('data')]: undefined, [environmentName('config')]: undefined }
+    ? { ...environment, ...Object.fromEntries(OF_EVERYDAY_CLUSTER.map((name) => [environmentName(name), undefined])) }
     : environment;
   const load = () => (CLIENT.includes(command.name) ? loadClientOptions : loadOptions)(command.name, flags, variables);
   try {

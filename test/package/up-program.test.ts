@@ -70,6 +70,15 @@ test.skipIf(!hasPostgres)(
   },
 );
 
+test('the backups and the audit log that the environment names stay untouched', async () => {
+  const everyday = { FOLKMOOT_BACKUP_TO: join(folder, 'backups'), FOLKMOOT_AUDIT_LOG: join(folder, 'audit') };
+  const text = "await redis.set('a', 1); process.exit(0)";
+  for (const environment of [everyday, { FOLKMOOT_STANDBY_OF: join(folder, 'primary') }]) {
+    expect(await up([...SMALL, ...script(text)], environment).ended).toMatchObject({ code: 0 });
+    expect(await leftBehind()).toEqual([]);
+  }
+});
+
 test('a folder that is named keeps its data, although the addresses change', async () => {
   const args = ['--nodes=3', '--tablets=1', '--postgres=off', `--data=${join(folder, 'kept')}`];
   const counter = script("console.log(await redis.incr('n')); process.exit(3)");
