@@ -8,6 +8,9 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   throw error;
 });
 
+// Behind `2>&1 | head`, or in a terminal that was closed, a lost line of the log must end neither a node nor a clean-up.
+process.stderr.on('error', () => undefined);
+
 // Everybody on the machine can read a command line; the title takes its place.
 if (process.argv.some((word) => /^--[a-z-]*(password|secret)(=|$)/.test(word))) process.title = 'folkmoot';
 

@@ -79,6 +79,13 @@ test('the backups and the audit log that the environment names stay untouched', 
   }
 });
 
+test('a closed standard error, as behind `2>&1 | head`, costs neither the exit code nor the clean-up', async () => {
+  const command = up([...SMALL, '--log-level=info', ...script('process.exit(4)')], { DB_HOST: 'real' });
+  command.process.stderr?.destroy();
+  expect((await command.ended).code).toBe(4);
+  expect(await leftBehind()).toEqual([]);
+});
+
 test('a folder that is named keeps its data, although the addresses change', async () => {
   const args = ['--nodes=3', '--tablets=1', '--postgres=off', `--data=${join(folder, 'kept')}`];
   const counter = script("console.log(await redis.incr('n')); process.exit(3)");
