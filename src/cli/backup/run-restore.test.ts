@@ -14,4 +14,5 @@ test.each(['', '5', '2026-03-01', '2026-03-01T14:30', '2026-02-30T14:30Z', '2026
 
 test('a time is taken as PostgreSQL prints it', () => {
   expect(parseTime('2026-03-01 14:05:03.978033+02')).toBe(Date.parse('2026-03-01T12:05:03.978Z'));
+  expect(parseTime('2026-03-01 14:05:03.0123456789Z')).toBe(Date.parse('2026-03-01T14:05:03.012Z'));
 });

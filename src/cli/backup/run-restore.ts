@@ -65,7 +65,8 @@ function databaseNumber(flag: string, text: string | undefined): number | undefi
 /** The zone is required: a wrong guess would restore the wrong hour without a word. */
 export function parseTime(text: string): number {
   const day = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:?\d\d)?)$/.exec(text)?.[1];
-  const time_ms = Date.parse(text.replace(/[+-]\d\d$/, '$&:00'));
+  // Date.parse misreads ten or more decimals that begin with a zero.
+  const time_ms = Date.parse(text.replace(/(\.\d{3})\d+/, '$1').replace(/[+-]\d\d$/, '$&:00'));
   // Date.parse takes the 30th of February.
   if (day !== undefined && !Number.isNaN(time_ms) && new Date(day).toJSON()?.startsWith(day)) return time_ms;
   throw invalid(
