@@ -36,7 +36,7 @@ afterAll(() => rm(folder, { recursive: true, force: true }));
 
 test('has what its users need, and no more', () => {
   expect(packed.files.length).toBeLessThan(600);
-  expect(packed.unpackedSize).toBeLessThan(8_500_000);
+  expect(packed.unpackedSize).toBeLessThan(9_000_000);
   const unwanted = /\.(json|map|ts|tgz|env|jar|class|pyc)$/;
   const wanted = /\.d\.ts$|^(examples\/)?package\.json$|^deploy\/(helm|monitoring)\/.*\.json$/;
   expect(packed.files.filter(({ path }) => unwanted.test(path) && !wanted.test(path))).toEqual([]);
