@@ -55,7 +55,7 @@ const fromPostgres: Importer = async ({ argument, options, print }) => {
     countsOnly: options['count-only'],
     print,
   };
-  if (options.abandon) return abandonMove(request);
+  if (options.abandon) return abandonMove(request, options['drop-copy']);
   await (options.follow ? followMove(request, untilInterrupted) : finishMove(request));
   return true;
 };
@@ -80,7 +80,7 @@ function untilInterrupted(): { readonly asked: boolean } {
   return stop;
 }
 
-const MOVE_FLAGS = ['cutover', 'abandon', 'allow-clients', 'count-only'] as const;
+const MOVE_FLAGS = ['cutover', 'abandon', 'drop-copy', 'allow-clients', 'count-only'] as const;
 
 /** By the scheme of the source's URL. */
 const IMPORTERS = new Map([

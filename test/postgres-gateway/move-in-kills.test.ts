@@ -84,7 +84,7 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     source.server.sql('INSERT INTO notes VALUES (1)', 'late');
     expect((await source.move(node, 'late', '--cutover').ended).stderr).toContain('the target lacks those writes');
     // Clients may be using the target by now.
-    expect((await source.move(node, 'late', '--abandon', '--force').ended).stdout).toContain('stays in the target');
+    expect((await source.move(node, 'late', '--abandon', '--drop-copy').ended).stdout).toContain('stays in the target');
     expect(source.leftovers('late')).toBe('');
   });
 });

@@ -182,7 +182,7 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     for (const flags of [['--follow'], ['--abandon', '--force']]) {
       expect(await refused(importing([...elsewhere, ...flags]))).toContain('is being moved to another database');
     }
-    expect(await source.move(node, 'slow', '--abandon', '--force').ended).toMatchObject({ code: 0, stderr: '' });
+    expect(await source.move(node, 'slow', '--abandon', '--drop-copy').ended).toMatchObject({ code: 0, stderr: '' });
     await expectNoTrace('slow');
     expect((await source.move(node, 'slow', '--abandon').ended).stdout).toContain('There is no move');
   });
@@ -200,7 +200,7 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     source.server.sql(`SELECT pg_drop_replication_slot('${name}')`);
     expect(await refused(command)).toContain('has lost the slot');
     expect(await refused(source.move(node, 'lost', '--follow'))).toContain('has lost the slot');
-    expect((await source.move(node, 'lost', '--abandon', '--force').ended).code).toBe(0);
+    expect((await source.move(node, 'lost', '--abandon', '--drop-copy').ended).code).toBe(0);
     await expectNoTrace('lost');
   });
 

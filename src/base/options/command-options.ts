@@ -149,6 +149,16 @@ export const COMMAND_OPTIONS = {
     reloadable: false,
     flagOnly: true,
   },
+  'drop-copy': {
+    group: 'Command',
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: 'With --abandon: also drop the database that the move has created, with all that was written to it.',
+    commands: ['import'],
+    reloadable: false,
+    flagOnly: true,
+  },
   'allow-clients': {
     group: 'Command',
     type: 'boolean',
@@ -258,7 +268,7 @@ export const COMMAND_OPTIONS = {
     default: false,
     placeholder: '',
     description:
-      'With `recover`: proceed although the data directory lists no node besides the survivors. With `drain`, `pg switchover`, `pg restart`, `pg move`, `pg upgrade` and `standby`: proceed although the command reports that something will be lost or broken. With `import`: load or move into a SQL database whose locale, settings or privileges differ, or finish a move although the schemas differ. With `import --abandon`: also drop the database that the move has created.',
+      'With `recover`: proceed although the data directory lists no node besides the survivors. With `drain`, `pg switchover`, `pg restart`, `pg move`, `pg upgrade` and `standby`: proceed although the command reports that something will be lost or broken. With `import`: load or move into a SQL database whose locale, settings or privileges differ, or finish a move although the schemas differ. With `import --abandon`: clean up one side although the other is gone.',
     commands: ['drain', 'import', 'recover', 'pg', 'standby'],
     reloadable: false,
     flagOnly: true,

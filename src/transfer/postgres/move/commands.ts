@@ -41,8 +41,8 @@ export async function finishMove(request: MoveRequest): Promise<void> {
 }
 
 /** Resolves with false if one side could not be reached. */
-export function abandonMove(request: MoveRequest): Promise<boolean> {
-  return abandon(moveOf(request));
+export function abandonMove(request: MoveRequest, dropsCopy: boolean): Promise<boolean> {
+  return abandon(moveOf(request), dropsCopy);
 }
 
 function moveOf(request: MoveRequest): Move {

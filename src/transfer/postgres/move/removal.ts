@@ -25,7 +25,7 @@ export async function dropDatabase({ target, print }: Move): Promise<void> {
 }
 
 /** Cleans the side that can be reached, since a move is often given up because the other is gone. Resolves with whether both were. */
-export async function abandon(move: Move): Promise<boolean> {
+export async function abandon(move: Move, dropsCopy: boolean): Promise<boolean> {
   const { source, target, print } = move;
   const away: Outage[] = [];
   const unlessAway = (error: unknown): undefined => {
@@ -56,7 +56,7 @@ export async function abandon(move: Move): Promise<boolean> {
     // Once the tables were found equal, clients may have begun to use the database. Without the subscription, it may be another one.
     const isCopy =
       record?.createsDatabase && record.stage !== 'verified' && (isOurs || (await heldBy(target)).length === 0);
-    if (move.isForced && isCopy) await dropDatabase(move);
+    if (dropsCopy && isCopy) await dropDatabase(move);
     else print(`The database ${target.name} stays in the target, with what was copied. A new move needs it dropped.`);
   }
   if (record !== undefined) await removeFromSource(move, record);

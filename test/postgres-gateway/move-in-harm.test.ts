@@ -1,0 +1,43 @@
+/** What a move from a running PostgreSQL must not take from its user, on either side. */
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
+import { killCommands } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
+import { ask, MovingSource, READY, targetUrl } from '../support/moving-source.ts';
+import { isWhole, untilGroup } from '../support/postgres-load.ts';
+import { GATEWAY_POSTGRES_BIN, hasPostgres, needsPostgres } from '../support/probes.ts';
+
+const NOTES = 'CREATE TABLE notes (id int PRIMARY KEY); INSERT INTO notes VALUES (1)';
+
+describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeout: DEADLINE_MS }, () => {
+  let cluster: Cluster;
+  let node: ClusterNode;
+  let source: MovingSource;
+
+  beforeAll(async () => {
+    source = await MovingSource.start();
+    cluster = await createCalmCluster({
+      nodes: 1,
+      tablets: 1,
+      options: { postgres: 'on', 'postgres-bin': GATEWAY_POSTGRES_BIN },
+    });
+    node = await untilGroup(cluster, 'a whole group', isWhole);
+  }, DEADLINE_MS);
+  afterEach(killCommands);
+  afterAll(() => Promise.all([cluster?.close(), source?.server.stop()]), DEADLINE_MS);
+
+  async function following(database: string): Promise<void> {
+    source.create(database, NOTES);
+    const command = source.move(node, database, '--follow');
+    await command.printed(READY);
+    command.killGroup();
+  }
+
+  test('leaves the copy with --force, which is advised when the source is gone and clients may use the copy', async () => {
+    await following('rescued');
+    await ask(targetUrl(node, 'rescued'), 'INSERT INTO notes VALUES (2)');
+    expect((await source.move(node, 'rescued', '--abandon', '--force').ended).code).toBe(0);
+    expect(await ask(targetUrl(node, 'rescued'), 'SELECT count(*) FROM notes')).toBe('2');
+  });
+});
