@@ -1,6 +1,7 @@
 /** What a move from a running PostgreSQL must not take from its user, on either side. */
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import pg from 'pg';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createCalmCluster } from '../support/calm.ts';
 import { killCommands } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
@@ -39,5 +40,16 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     await ask(targetUrl(node, 'rescued'), 'INSERT INTO notes VALUES (2)');
     expect((await source.move(node, 'rescued', '--abandon', '--force').ended).code).toBe(0);
     expect(await ask(targetUrl(node, 'rescued'), 'SELECT count(*) FROM notes')).toBe('2');
+  });
+
+  test('drops its slot although a client keeps the copy from being dropped', async () => {
+    await following('visited');
+    const client = new pg.Client(targetUrl(node, 'visited').replace('@', ':postgres@'));
+    await client.connect();
+    onTestFinished(() => client.end());
+    await client.query('BEGIN; SELECT 1');
+    const { stderr } = await source.move(node, 'visited', '--abandon', '--drop-copy').ended;
+    expect(stderr).toContain('being accessed by other users');
+    expect(source.server.sql("SELECT slot_name FROM pg_replication_slots WHERE database = 'visited'")).toBe('');
   });
 });

@@ -52,6 +52,8 @@ export async function abandon(move: Move, dropsCopy: boolean): Promise<boolean> 
   const subscription = standing?.subscription;
   const isOurs = subscription !== undefined && (record !== undefined || subscription.source === source.label);
   if (isOurs) await removeFromTarget(move, subscription.name);
+  // Nothing reads the slots now, and they must not stay if the database cannot be dropped.
+  if (record !== undefined) await dropSlots(source, record);
   if (standing?.facts.hasDatabase && (record !== undefined || isOurs)) {
     // Once the tables were found equal, clients may have begun to use the database. Without the subscription, it may be another one.
     const isCopy =
