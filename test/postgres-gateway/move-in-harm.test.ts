@@ -1,11 +1,13 @@
 /** What a move from a running PostgreSQL must not take from its user, on either side. */
+import { execFileSync } from 'node:child_process';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { postgresProgram } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { killCommands } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { ask, MovingSource, READY, targetUrl } from '../support/moving-source.ts';
+import { ask, importing, MovingSource, READY, targetUrl } from '../support/moving-source.ts';
 import { isWhole, untilGroup } from '../support/postgres-load.ts';
 import { GATEWAY_POSTGRES_BIN, hasPostgres, needsPostgres } from '../support/probes.ts';
 
@@ -51,5 +53,16 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     const { stderr } = await source.move(node, 'visited', '--abandon', '--drop-copy').ended;
     expect(stderr).toContain('being accessed by other users');
     expect(source.server.sql("SELECT slot_name FROM pg_replication_slots WHERE database = 'visited'")).toBe('');
+  });
+
+  test('is neither taken over nor ended from a restored dump of its source', async () => {
+    await following('original');
+    const list = ['-h', source.server.folder, '-U', 'postgres', 'original'];
+    source.create('staging', execFileSync(postgresProgram('pg_dump'), list, { encoding: 'utf8' }));
+    const urls = [source.url('staging'), `--to=${targetUrl(node, 'original')}`];
+    await importing([...urls, '--follow']).printed(/has lost the slot/);
+    expect((await importing([...urls, '--abandon', '--drop-copy']).ended).code).toBe(0);
+    expect(source.leftovers('staging')).toBe('');
+    expect(await source.move(node, 'original', '--cutover').ended).toMatchObject({ code: 0, stderr: '' });
   });
 });

@@ -4,7 +4,7 @@ import { quotedName } from '../database-facts.ts';
 import { dropPublication, type Move, type MoveRecord, otherTarget, readRecord } from './move.ts';
 import { heldBy } from './relations.ts';
 import { Outage } from './side.ts';
-import { dropSlots } from './slots.ts';
+import { dropSlots, hasSlot } from './slots.ts';
 import { isTargetOf, readTargetStanding } from './standing.ts';
 import { dropSubscription } from './subscription.ts';
 
@@ -50,7 +50,14 @@ export async function abandon(move: Move, dropsCopy: boolean): Promise<boolean> 
     return true;
   }
   const subscription = standing?.subscription;
-  const isOurs = subscription !== undefined && (record !== undefined || subscription.source === source.label);
+  const followsOther = subscription !== undefined && subscription.source !== source.label;
+  // A dump or a backup of the source has the publication, but not the slot.
+  if (record !== undefined && followsOther && !(await hasSlot(source, record))) {
+    await removeFromSource(move, record);
+    print(`The target follows ${subscription.source}, and stays as it is. Name that source to abandon its move.`);
+    return true;
+  }
+  const isOurs = subscription !== undefined && (record !== undefined || !followsOther);
   if (isOurs) await removeFromTarget(move, subscription.name);
   // Nothing reads the slots now, and they must not stay if the database cannot be dropped.
   if (record !== undefined) await dropSlots(source, record);

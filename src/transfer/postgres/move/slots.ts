@@ -28,12 +28,16 @@ export async function ensureSlot(source: Side, { name }: MoveRecord): Promise<vo
   if (made.length === 0) throw new Outage('UNAVAILABLE', "the source's open transactions to end", 'End them.');
 }
 
+export async function hasSlot(source: Side, record: MoveRecord): Promise<boolean> {
+  return (await source.rows(`SELECT FROM pg_replication_slots WHERE ${ownSlot(record)}`)).length > 0;
+}
+
 /** Throws if the slot is lost. */
 export async function readSlot(source: Side, record: MoveRecord): Promise<SlotState> {
   const [slot] = await source.rows<SlotState>(`
     SELECT now AS "sourceLsn", confirmed_flush_lsn AS "confirmedLsn", active AS "isActive", safe_wal_size AS room_bytes,
       greatest(now - confirmed_flush_lsn, 0) AS lag_bytes, (SELECT max(now - restart_lsn) FROM ${slotsOf(record)}) AS retained_bytes
-    FROM pg_replication_slots, pg_current_wal_flush_lsn() now WHERE slot_name = '${record.name}' AND wal_status <> 'lost'`);
+    FROM pg_replication_slots, pg_current_wal_flush_lsn() now WHERE ${ownSlot(record)} AND wal_status <> 'lost'`);
   if (slot !== undefined) return slot;
   throw new FolkmootError(
     'CONFLICT',
@@ -54,6 +58,11 @@ export function dropSlots(source: Side, record: MoveRecord): Promise<void> {
       PERFORM pg_sleep(0.1);
     END; END LOOP; END`),
   );
+}
+
+/** For WHERE. A copy of the database on the same server has the record too. */
+function ownSlot({ name }: MoveRecord): string {
+  return `slot_name = '${name}' AND database = current_database()`;
 }
 
 /** For FROM. */
