@@ -67,12 +67,14 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     await expectNoTrace('unfit');
   });
 
-  test('names a wal_level that is too low, and too few slots', async () => {
-    const other = await MovingSource.start('wal_level = replica\nmax_replication_slots = 1');
+  test('names a wal_level that is too low, too few slots, and that it would count as a synchronous standby', async () => {
+    const other = await MovingSource.start(
+      "wal_level = replica\nmax_replication_slots = 1\nsynchronous_commit = local\nsynchronous_standby_names = 'ANY 1 (*)'",
+    );
     onTestFinished(() => other.server.stop());
     other.create('low', NOTES);
     expect(await refused(other.move(node, 'low', '--follow'))).toMatch(
-      /wal_level is replica.*1 free replication slot,/s,
+      /wal_level is replica.*synchronous_standby_names has.*1 free replication slot,/s,
     );
   });
 

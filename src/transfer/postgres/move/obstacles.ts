@@ -24,6 +24,8 @@ function ofServers(source: SourceFacts, target: TargetFacts): (string | false)[]
     source.walLevel !== 'logical' &&
       !(source.walLevel === 'replica' && source.version >= RAISES_WAL_LEVEL) &&
       `the source's wal_level is ${source.walLevel}. Set it to logical, and restart the source.`,
+    source.trustsAnyStandby &&
+      "the source's synchronous_standby_names has *, so the move would confirm or hold up commits in place of a standby. List the standbys by name.",
     source.freeSlots < needed &&
       `the source has ${counted(source.freeSlots, 'free replication slot')}, and the move needs ${needed}. Raise max_replication_slots.`,
     source.freeSenders < needed &&

@@ -7,6 +7,8 @@ export interface SourceFacts {
   readonly user: string;
   readonly walLevel: string;
   readonly isStandby: boolean;
+  /** Whoever replicates may confirm its commits. */
+  readonly trustsAnyStandby: boolean;
   readonly mayReplicate: boolean;
   readonly mayPublish: boolean;
   readonly freeSlots: number;
@@ -71,6 +73,7 @@ export async function versionOf(side: Side): Promise<number> {
 export function surveySource(source: Side): Promise<SourceFacts> {
   return source.row(`SELECT ${VERSION}, pg_is_in_recovery() AS "isStandby",
     current_setting('wal_level') AS "walLevel",
+    current_setting('synchronous_standby_names') LIKE '%*%' AS "trustsAnyStandby",
     EXISTS (SELECT FROM pg_roles WHERE rolname = current_user AND (rolsuper OR rolreplication)
       OR rolname = 'rds_replication' AND pg_has_role(oid, 'USAGE')) AS "mayReplicate",
     has_database_privilege(current_database(), 'CREATE') AS "mayPublish",
