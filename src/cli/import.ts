@@ -56,7 +56,9 @@ const fromPostgres: Importer = async ({ argument, options, print }) => {
     print,
   };
   if (options.abandon) return abandonMove(request, options['drop-copy']);
-  await (options.follow ? followMove(request, untilInterrupted) : finishMove(request));
+  // SIGTERM comes from a supervisor or a shutdown, which knows nothing of the source's clients. The move outlasts it.
+  const listen = () => untilInterrupted(['SIGINT']);
+  await (options.follow ? followMove(request, listen) : finishMove(request));
   return true;
 };
 
@@ -70,12 +72,12 @@ const fromRedis: Importer = ({ argument, options, print }) =>
   importRedis({
     source: parseRedisUrl(argument, 6379, options['source-password']),
     target: redisTarget(options),
-    follow: options.follow ? untilInterrupted : undefined,
+    follow: options.follow ? () => untilInterrupted(['SIGINT', 'SIGTERM']) : undefined,
     print,
   });
 
-function untilInterrupted(): { readonly asked: boolean } {
-  const stop = listenForStop(['SIGINT', 'SIGTERM']);
+function untilInterrupted(signals: readonly NodeJS.Signals[]): { readonly asked: boolean } {
+  const stop = listenForStop(signals);
   void stop.second.then(() => process.exit(ExitCode.failed));
   return stop;
 }

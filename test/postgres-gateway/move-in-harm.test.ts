@@ -65,4 +65,14 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     expect(source.leftovers('staging')).toBe('');
     expect(await source.move(node, 'original', '--cutover').ended).toMatchObject({ code: 0, stderr: '' });
   });
+
+  test('goes on when its command gets SIGTERM while the source has no client', async () => {
+    source.create('idle', NOTES);
+    const command = source.move(node, 'idle', '--follow');
+    await command.printed(READY);
+    command.signal('SIGTERM');
+    await command.ended;
+    source.server.sql('INSERT INTO notes VALUES (2)', 'idle');
+    expect((await source.move(node, 'idle', '--cutover').ended).stdout).toContain('equal: 2 rows');
+  });
 });

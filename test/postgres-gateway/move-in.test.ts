@@ -143,7 +143,8 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     );
     const watching = source.move(node, 'changing', '--follow');
     await watching.printed(/warning: only the source has the column extra integer in the table public.notes/);
-    watching.signal('SIGTERM');
+    await watching.printed(READY);
+    watching.signal('SIGINT');
     expect((await watching.ended).stdout).toContain('difference: only the source has the table public.later');
     await ask(target, tables);
     expect(await cutover('changing')).toMatch(/difference: INDEX public.by_body\n.*exit 1/s);
