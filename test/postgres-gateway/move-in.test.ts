@@ -47,8 +47,8 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
   afterEach(killCommands);
   afterAll(() => Promise.all([cluster?.close(), source?.server.stop()]), DEADLINE_MS);
 
-  async function following(database: string): Promise<void> {
-    source.create(database, NOTES);
+  async function following(database: string, schema = NOTES): Promise<void> {
+    source.create(database, schema);
     const command = source.move(node, database, '--follow');
     await command.printed(READY);
     command.killGroup();
@@ -109,10 +109,10 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
       ['UPDATE notes SET body = body', 'rows have changed'],
       ["SELECT nextval('notes_id_seq')", 'a sequence'],
     ] as const) {
-      // The lock holds the comparison up until the write is done.
+      // The index's lock holds the comparison up until the write is done, but not pg_dump.
       const holder = new pg.Client(targetUrl(node, 'busy').replace('@', ':postgres@'));
       await holder.connect();
-      await holder.query('BEGIN; LOCK notes');
+      await holder.query('BEGIN; REINDEX INDEX notes_pkey');
       const command = source.move(node, 'busy', '--cutover', '--allow-clients');
       await command.printed(/comparing the tables/);
       await client.query(write);
@@ -151,5 +151,19 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     await ask(target, index);
     expect(await cutover('changing')).toMatch(/exit 0$/);
     expect(await ask(target, 'SELECT sum(extra), (TABLE later) FROM notes')).toBe('10|2');
+  });
+
+  test('is not finished while the target lacks an index, and is not held up by a check that is printed otherwise', async () => {
+    const index = 'CREATE UNIQUE INDEX by_body ON notes (body)';
+    await following(
+      'hurried',
+      `${NOTES}; ${index}; CREATE TABLE states (s varchar(9) PRIMARY KEY CHECK (s IN ('a', 'b')))`,
+    );
+    const target = targetUrl(node, 'hurried');
+    await ask(target, 'DROP INDEX by_body');
+    expect(await cutover('hurried')).toMatch(/^difference: INDEX public.by_body\nfolkmoot.*exit 1/s);
+    await ask(target, `${index}; ALTER TABLE notes ADD extra int`);
+    source.server.sql('ALTER TABLE notes ADD extra int', 'hurried');
+    expect(await cutover('hurried')).toMatch(/exit 0$/);
   });
 });

@@ -16,7 +16,7 @@ import { isCopied, readProgress } from './progress.ts';
 import { type Relation, readRelations, shapeDifferences } from './relations.ts';
 import { copyUnfollowed, refreshViews, setSequences } from './remainder.ts';
 import { removeFromSource, removeFromTarget } from './removal.ts';
-import { differingObjects, readSchema } from './schema.ts';
+import { differingObjects, readSchema, tryReadingSchema } from './schema.ts';
 import type { Side } from './side.ts';
 import { readStanding } from './standing.ts';
 import type { Subscription } from './subscription.ts';
@@ -61,7 +61,7 @@ async function verify(move: Move, record: MoveRecord, subscription: Subscription
   await refuseWriters(move);
   await bringRoles(move);
   const parts = await readParts(source, move.countsOnly);
-  const schemaDigest = await requireSameSchema(move, parts.all, subscription);
+  const schemaDigest = await requireSameSchema(move, parts.all, record, subscription);
   const applied = await caughtUp(move, record);
   const others = await source.rows<Content>(...parts.otherQueries);
   await sleep(QUIET_MS);
@@ -105,23 +105,31 @@ async function bringRemainder(move: Move, parts: Parts, contents: readonly Conte
   print(`${counted(views.length, 'materialized view')} computed`);
 }
 
-/** Resolves with the digest of the source's schema. Versions print one schema differently, so dumps are compared only after a change. */
+/** Resolves with the digest of the source's schema. Without the harmless differences, dumps are compared only after it has changed. */
 async function requireSameSchema(
   move: Move,
   all: readonly Relation[],
+  { harmlessDifferences }: MoveRecord,
   { schemaDigest }: Subscription,
 ): Promise<string> {
   const { source, target, isForced, print } = move;
   const cure = 'Make the same changes in the target.';
   refuseDifferences(move, shapeDifferences(all, await readRelations(target)), 'the schemas differ', cure);
   const { objects, digest } = await readSchema(source);
-  if (digest === schemaDigest) return digest;
-  const differing = await readSchema(target).then(
-    (ours) => differingObjects(objects, ours.objects),
-    (error: Error) => [`the schemas cannot be compared: ${error.message}`],
-  );
+  if (digest === schemaDigest && harmlessDifferences === undefined) return digest;
+  const ours = await tryReadingSchema(target);
+  const differing =
+    ours instanceof Error
+      ? [`the schemas cannot be compared: ${ours.message}`]
+      : differingObjects(objects, ours.objects, harmlessDifferences);
   if (isForced) for (const difference of differing) print(`warning: ${difference}`);
-  else refuseDifferences(move, differing, "the source's schema has changed", `${cure} If you have, add --force.`);
+  else
+    refuseDifferences(
+      move,
+      differing,
+      'a schema has changed',
+      'Make the schemas equal, or accept the differences with --force.',
+    );
   return digest;
 }
 

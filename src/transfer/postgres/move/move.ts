@@ -38,6 +38,8 @@ export interface MoveRecord {
   readonly createsDatabase: boolean;
   /** A regular expression for the slots that PostgreSQL makes for the first copy. */
   readonly copySlots?: string;
+  /** Of the schemas (schema.ts). */
+  readonly harmlessDifferences?: readonly string[] | undefined;
   /** In the stage `verified`: what the source held. */
   readonly verified?: { readonly digest: string; readonly countsOnly: boolean };
 }

@@ -9,7 +9,7 @@ import { createPublication, type Move, type MoveRecord, newMoveName, START_ANEW,
 import { heldBy } from './relations.ts';
 import { dropDatabase, removeFromSource } from './removal.ts';
 import { planRoles } from './roles.ts';
-import { databaseScript, readSchema } from './schema.ts';
+import { databaseScript, harmlessDifferences, readSchema } from './schema.ts';
 import { Outage } from './side.ts';
 import { ensureSlot, readSlot } from './slots.ts';
 import { readStanding, type Standing } from './standing.ts';
@@ -53,9 +53,15 @@ export async function prepare(move: Move, isNew: boolean): Promise<MoveRecord> {
     }
     const subscribed = await readSubscription(target);
     assert(subscribed !== undefined, 'the schema comes with the subscription');
+    const harmless = await harmlessDifferences(move, subscribed.schemaDigest);
     print("creating the slot, which waits for the source's open transactions");
     await ensureSlot(source, record);
-    record = await writeRecord(source, { ...record, stage: 'following', copySlots: subscribed.copySlots });
+    record = await writeRecord(source, {
+      ...record,
+      stage: 'following',
+      copySlots: subscribed.copySlots,
+      harmlessDifferences: harmless,
+    });
     print(`slot ${record.name} created in the source`);
   }
   await readSlot(source, record);

@@ -4,7 +4,7 @@ import { statementsOf } from '../../../postgres-rules/tokens.ts';
 import { quotedName } from '../database-facts.ts';
 import { readDatabaseStatements } from '../target-database.ts';
 import type { Move } from './move.ts';
-import { literal, type Side } from './side.ts';
+import { literal, Outage, type Side } from './side.ts';
 
 const DUMP_FLAGS = ['--no-tablespaces', '--encoding=UTF8'];
 
@@ -37,9 +37,33 @@ export function withoutTransactionTimeout(script: string): string {
 }
 
 /** The objects that the target lacks or has otherwise, and those that the source no longer has. Further settings of the target are its own. */
-export function differingObjects(source: Schema['objects'], target: Schema['objects']): string[] {
+export function differingObjects(
+  source: Schema['objects'],
+  target: Schema['objects'],
+  harmless: readonly string[] = [],
+): string[] {
   const names = new Set([...source.keys(), ...target.keys().filter((name) => target.get(name) !== '')]);
-  return [...names].filter((name) => source.get(name) !== target.get(name));
+  const known = new Set(harmless);
+  return [...names].filter((name) => source.get(name) !== target.get(name) && !known.has(markOf(name, source, target)));
+}
+
+/**
+ * Marks of the differences that a target has before anybody changes it. A restored object may be printed otherwise, even by the same version.
+ * Undefined if the source has changed since `digest`, or if pg_dump is older than the target.
+ */
+export async function harmlessDifferences({ source, target }: Move, digest: string): Promise<string[] | undefined> {
+  const [theirs, ours] = [await readSchema(source), await tryReadingSchema(target)];
+  if (theirs.digest !== digest || ours instanceof Error) return undefined;
+  return differingObjects(theirs.objects, ours.objects).map((name) => markOf(name, theirs.objects, ours.objects));
+}
+
+/** Rejects only in an outage. */
+export function tryReadingSchema(side: Side): Promise<Schema | Error> {
+  return readSchema(side).catch((error: Error) => (error instanceof Outage ? Promise.reject(error) : error));
+}
+
+function markOf(name: string, source: Schema['objects'], target: Schema['objects']): string {
+  return hash('sha256', JSON.stringify([name, source.get(name), target.get(name)])).slice(0, 16);
 }
 
 /** The first creates the target's database. The cluster has other databases too, so this one gets what the source's server sets for all. */
