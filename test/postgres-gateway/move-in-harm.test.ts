@@ -75,4 +75,18 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     source.server.sql('INSERT INTO notes VALUES (2)', 'idle');
     expect((await source.move(node, 'idle', '--cutover').ended).stdout).toContain('equal: 2 rows');
   });
+
+  test("refuses a target with large objects or with rows in an extension's table, which the cutover would delete", async () => {
+    source.create('filled', NOTES);
+    await ask(targetUrl(node, 'postgres'), 'CREATE DATABASE filled');
+    // As pg_cron has its jobs.
+    await ask(
+      targetUrl(node, 'filled'),
+      `SELECT lo_create(0); CREATE TABLE jobs AS SELECT 1 AS id; ALTER EXTENSION plpgsql ADD TABLE jobs;
+      UPDATE pg_extension SET extconfig = ARRAY['jobs'::regclass], extcondition = '{WHERE id > 0}' WHERE extname = 'plpgsql'`,
+    );
+    const command = source.move(node, 'filled', '--follow', '--force');
+    await command.printed(/not empty|publication/);
+    expect(command.stdout).toMatch(/not empty: it has large objects.*rows in public.jobs/);
+  });
 });

@@ -1,7 +1,7 @@
 /** The tables, sequences and materialized views of a database, and which of them a publication has. */
 import { quotedName } from '../database-facts.ts';
 import { MOVE_NAME } from './move.ts';
-import type { Side } from './side.ts';
+import { literal, type Side } from './side.ts';
 
 /** For FROM: the relations `c` of users, in the schemas `n`. Of an extension's, only those with users' data count, by their filter `f`. */
 export const USERS_RELATIONS = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -42,9 +42,18 @@ export async function readRelations(side: Side): Promise<Relation[]> {
   }));
 }
 
-/** The labels of the relations that keep a database from counting as empty. */
+/** What keeps a database from counting as empty. A cutover would replace its large objects, and users' rows in extensions' tables. */
 export async function heldBy(side: Side): Promise<string[]> {
-  return (await readRelations(side)).filter(({ filter }) => filter === null).map(({ label }) => label);
+  const relations = await readRelations(side);
+  const rowsIn = (label: string, from: string): string =>
+    `SELECT ${literal(label)} AS label WHERE EXISTS (SELECT FROM ${from}\n)`;
+  const filled = await side.rows<{ label: string }>(
+    rowsIn('large objects', 'pg_largeobject_metadata'),
+    ...relations
+      .filter(({ kind, filter }) => kind === 'table' && filter !== null)
+      .map(({ label, sql, filter }) => rowsIn(`rows in ${label}`, `ONLY ${sql} ${filter}`)),
+  );
+  return [...relations.filter(({ filter }) => filter === null), ...filled].map(({ label }) => label);
 }
 
 /** What the target lacks to take the source's rows, or has beyond it. Unlike a dump, this reads the same in all versions. */
