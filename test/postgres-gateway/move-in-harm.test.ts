@@ -89,4 +89,14 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     await command.printed(/not empty|publication/);
     expect(command.stdout).toMatch(/not empty: it has large objects.*rows in public.jobs/);
   });
+
+  test('warns when a table of the source loses its key, and with it its updates', async () => {
+    await following('keyless');
+    source.server.sql('ALTER TABLE notes DROP CONSTRAINT notes_pkey; CREATE TABLE later (n int)', 'keyless');
+    const command = source.move(node, 'keyless', '--follow');
+    await command.printed(/only the source has the table/);
+    expect(command.stdout.match(/\S+(?= has lost its replica identity)/g)).toEqual(['public.notes']);
+    await source.move(node, 'keyless', '--abandon').ended;
+    expect(source.server.sql('UPDATE notes SET id = 2 RETURNING id', 'keyless')).toBe('2');
+  });
 });

@@ -6,6 +6,7 @@ import { type Move, type MoveRecord, START_ANEW } from './move.ts';
 import { readRelations, shapeDifferences } from './relations.ts';
 import { outlasting } from './side.ts';
 import { readSlot, type SlotState } from './slots.ts';
+import { withoutIdentity } from './survey.ts';
 
 const LOOK_MS = 1_000;
 const REPORT_MS = 5_000;
@@ -72,6 +73,11 @@ export async function watch(move: Move, record: MoveRecord, listen: () => { read
       print("warning: the subscription has failed, and tries again. The log of the SQL primary's node says why.");
     }
     errors = progress.errors;
+    for (const table of await withoutIdentity(move.source, record.name)) {
+      print(
+        `warning: ${table} has lost its replica identity, so the source refuses UPDATE and DELETE there. Add a primary key, or use --abandon.`,
+      );
+    }
     const changes = shapeDifferences(await readRelations(move.source), await readRelations(move.target));
     for (const change of changes) print(`warning: ${change}. Make the schemas equal.`);
   };

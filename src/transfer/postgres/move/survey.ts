@@ -47,6 +47,7 @@ const COLUMNS = 'pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NO
 /** PostgreSQL takes no deferrable key for it. */
 const KEY = 'pg_index i WHERE i.indrelid = c.oid AND i.indisvalid AND i.indimmediate';
 const IDENTITY = `${KEY} AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END`;
+const LACKS_IDENTITY = `c.relreplident <> 'f' AND NOT EXISTS (SELECT FROM ${IDENTITY})`;
 const IS_READABLE = `has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid)`;
 
 /** Whether the column `a` has, under its domains, arrays and records, a type such as json that has no equality. */
@@ -70,6 +71,14 @@ export async function versionOf(side: Side): Promise<number> {
   return (await side.row<{ version: number }>(`SELECT ${VERSION}`)).version;
 }
 
+/** The tables of this publication that have lost their replica identity. */
+export async function withoutIdentity(source: Side, publication: string): Promise<string[]> {
+  const isPublished = `c.oid IN (SELECT prrelid FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = ${literal(publication)})`;
+  return (
+    await source.row<{ tables: string[] }>(`SELECT ${relationsWhere(`${isPublished} AND ${LACKS_IDENTITY}`)} AS tables`)
+  ).tables;
+}
+
 export function surveySource(source: Side): Promise<SourceFacts> {
   return source.row(`SELECT ${VERSION}, pg_is_in_recovery() AS "isStandby",
     current_setting('wal_level') AS "walLevel",
@@ -90,7 +99,7 @@ export function surveySource(source: Side): Promise<SourceFacts> {
     ARRAY(SELECT subname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database()) AS subscriptions,
     ${followedWhere("NOT pg_has_role(c.relowner, 'USAGE')")} AS "notOwned",
     ${relationsWhere(`c.relkind <> 'm' AND NOT (${IS_READABLE})`)} AS unreadable,
-    ${followedWhere(`c.relreplident <> 'f' AND NOT EXISTS (SELECT FROM ${IDENTITY})`)} AS "withoutIdentity",
+    ${followedWhere(LACKS_IDENTITY)} AS "withoutIdentity",
     ${followedWhere(`EXISTS (SELECT FROM ${COLUMNS} AND a.attgenerated <> '' AND (EXISTS (SELECT FROM ${IDENTITY} AND a.attnum = ANY (i.indkey))
       OR c.relreplident = 'f' AND current_setting('server_version_num')::int >= 180000))`)} AS "withGeneratedIdentity",
     ${followedWhere(`c.relreplident = 'f' AND NOT EXISTS (SELECT FROM ${KEY} AND i.indisprimary)
