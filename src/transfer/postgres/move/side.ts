@@ -49,7 +49,11 @@ export class Side {
     const { url, password = process.env['PGPASSWORD'] } = withoutPassword(given);
     const { host, port } = new URL(url);
     // The subscription does not have this process's environment, and must not connect elsewhere or with less protection.
-    const inherited = { port: port === '' ? process.env['PGPORT'] : undefined, sslmode: process.env['PGSSLMODE'] };
+    const inherited = {
+      port: port === '' ? process.env['PGPORT'] : undefined,
+      sslmode: process.env['PGSSLMODE'],
+      sslrootcert: process.env['PGSSLROOTCERT'],
+    };
     this.role = role;
     this.database = withDefaults({ url, password }, { ...CONNECTION, ...inherited, application_name: APPLICATION });
     this.name = nameOf(given);

@@ -41,7 +41,7 @@ export async function trySubscribing({ source, target }: Move): Promise<void> {
     throw new FolkmootError(
       'UNAVAILABLE',
       `the cluster cannot connect to the source, so nothing was changed: ${error.message}`,
-      "Give an address of the source that every node reaches, let the nodes in by the source's pg_hba.conf, and put the password in FOLKMOOT_SOURCE_PASSWORD.",
+      "Give an address of the source that every node reaches, let the nodes in by the source's pg_hba.conf, give every node the certificate files by the same absolute path, and put the password in FOLKMOOT_SOURCE_PASSWORD.",
     );
   }
 }
