@@ -53,4 +53,14 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     command.signal('SIGINT');
     expect(await command.ended).toMatchObject({ code: 0, stderr: '' });
   });
+
+  test('takes the name of a database as text', async () => {
+    const name = "a=b 'c' \\";
+    source.create('renamed', NOTES);
+    source.server.sql(`ALTER DATABASE renamed RENAME TO "${name}"`);
+    const command = source.move(node, name, '--follow');
+    await command.printed(READY);
+    command.signal('SIGINT');
+    expect(await command.ended).toMatchObject({ code: 0, stderr: '' });
+  });
 });

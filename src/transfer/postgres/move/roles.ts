@@ -43,7 +43,9 @@ export async function planRoles({ source, target }: Move): Promise<RolePlan> {
   const existing = new Map(ours.map(({ name, isSuperuser }) => [name, isSuperuser]));
   const lacking = roles.filter(({ name, isNeeded }) => isNeeded && !existing.has(name));
   const names = lacking.map(({ name }) => name);
-  const flags = ['--roles-only', '--quote-all-identifiers', '--encoding=UTF8', `--database=${source.name}`];
+  // pg_dumpall would read a bare name with = in it as a connection string.
+  const database = `--database=dbname='${source.name.replace(/['\\]/g, '\\$&')}'`;
+  const flags = ['--roles-only', '--quote-all-identifiers', '--encoding=UTF8', database];
   const passwords = roles.every(({ showsPassword }) => showsPassword) ? [] : ['--no-role-passwords'];
   const dump = await source.run('pg_dumpall', [...flags, ...passwords]);
   const groups: [string, Role[]][] = [
