@@ -8,7 +8,7 @@ import { folderOf, makeCertificates } from '../../src/node/tls/make-certificates
 import { createCalmCluster } from '../support/calm.ts';
 import { killCommands } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { importing, MovingSource, READY, targetUrl } from '../support/moving-source.ts';
+import { ask, importing, MovingSource, READY, targetUrl } from '../support/moving-source.ts';
 import { isWhole, untilGroup } from '../support/postgres-load.ts';
 import { GATEWAY_POSTGRES_BIN, hasPostgres, needsPostgres } from '../support/probes.ts';
 
@@ -62,5 +62,14 @@ describe.skipIf(!hasPostgres)(`a move from PostgreSQL${needsPostgres}`, { timeou
     await command.printed(READY);
     command.signal('SIGINT');
     expect(await command.ended).toMatchObject({ code: 0, stderr: '' });
+  });
+
+  test('keeps the password out of a pg_stat_statements that tracks everything', async () => {
+    const track = 'ALTER DATABASE tracked SET pg_stat_statements.track';
+    source.create('tracked', `${NOTES}; CREATE EXTENSION pg_stat_statements; ${track} = 'all'; ${track}_utility = on`);
+    await source.move(node, 'tracked', '--follow').printed(READY);
+    const statements = await ask(targetUrl(node, 'tracked'), 'SELECT query FROM pg_stat_statements');
+    expect(statements).toContain('SUBSCRIPTION');
+    expect(statements).not.toContain('hush');
   });
 });

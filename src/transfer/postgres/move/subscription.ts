@@ -80,14 +80,14 @@ function creation(source: Side, name: string): string {
 
 /**
  * Runs a statement in which %L stands for the connection. The context of each message about it would quote it, so none is logged or sent,
- * and an error is raised anew outside it.
+ * and an error is raised anew outside it. pg_stat_statements would keep its text.
  */
 function withConnection({ database }: Side, statement: string): string {
   const { url } = withDefaults(database, { password: database.password });
   return `CREATE TEMPORARY TABLE folkmoot_connection (hex text) ON COMMIT DROP;
 COPY pg_temp.folkmoot_connection FROM STDIN;\n${Buffer.from(url).toString('hex')}\n\\.
 ${block(`BEGIN
-  SET LOCAL log_min_messages = panic; SET LOCAL client_min_messages = error;
+  SET LOCAL log_min_messages = panic; SET LOCAL client_min_messages = error; SET LOCAL pg_stat_statements.track = none;
   EXECUTE format(${literal(statement)}, (SELECT convert_from(decode(hex, 'hex'), 'UTF8') FROM pg_temp.folkmoot_connection));
   EXCEPTION WHEN OTHERS OR query_canceled THEN RAISE USING MESSAGE = SQLERRM, ERRCODE = SQLSTATE; END`)}`;
 }
