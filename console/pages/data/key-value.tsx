@@ -79,7 +79,7 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
         key={order}
         name={name}
         type={type}
-        load={type.loader(ask, name, length, order === 'reversed')}
+        load={type.loader(ask, name, order === 'reversed')}
         onEdit={write && type.edit ? setPart : undefined}
       />
       {typeName === 'stream' && <StreamGroups database={database} name={name} />}
@@ -112,7 +112,8 @@ function Content({
   const pieces = usePieces(load);
   const { items = [] } = pieces;
   if (sheetOf !== undefined) {
-    const sheet = sheetOf(items);
+    // A scan may give a member twice.
+    const sheet = sheetOf([...new Map(items.map((row) => [row[partColumn], row])).values()]);
     const isPartial = pieces.more !== undefined;
     const editButton = ({ [partColumn]: part }: Row) =>
       typeof part === 'string' && (
@@ -135,7 +136,7 @@ function Content({
           decode={textOf}
           buttons={onEdit && editButton}
         />
-        <PiecesEnd pieces={pieces} loaded={counted(new Set(items.map((row) => row[partColumn])).size, noun)}>
+        <PiecesEnd pieces={pieces} loaded={counted(sheet.rows.length, noun)}>
           <SaveCsv name={textOf(name.slice(0, NAME_CHARS))} sheet={sheet} isPartial={isPartial} decode={textOf} />
         </PiecesEnd>
       </>

@@ -48,11 +48,16 @@ export function rowsOf(door: 'cql' | 'postgres', asked: Query): Promise<Rows> {
   return query(door, asked) as Promise<Rows>;
 }
 
+export interface Piece<Item> {
+  readonly items: readonly Item[];
+  /** The cursor of the next piece. Undefined after the last one. */
+  readonly next: string | undefined;
+  /** The items begin at the start again, and take the place of those that were loaded. */
+  readonly replaces?: boolean;
+}
+
 /** The next items after those that there are. `cursor` is that of the piece before; `count` is a wish. */
-export type PieceLoader<Item> = (
-  cursor: string | undefined,
-  count: number,
-) => Promise<{ readonly items: readonly Item[]; readonly next: string | undefined }>;
+export type PieceLoader<Item> = (cursor: string | undefined, count: number) => Promise<Piece<Item>>;
 
 export interface Pieces<Item> extends Pick<Task, 'isBusy' | 'error'> {
   /** Undefined until the first piece is there. */
@@ -67,8 +72,8 @@ export function usePieces<Item>(load: PieceLoader<Item>): Pieces<Item> {
   const { run, isBusy, error } = useTask();
   const more = (): void =>
     run(async () => {
-      const { items, next } = await asMuchAsFits(load, state?.next, PIECE_ITEMS);
-      setState({ items: [...(state?.items ?? []), ...items], next });
+      const { items, next, replaces } = await asMuchAsFits(load, state?.next, PIECE_ITEMS);
+      setState({ items: replaces ? items : [...(state?.items ?? []), ...items], next });
     });
   useLayoutEffect(more, []);
   return { items: state?.items, more: state?.next === undefined ? undefined : more, isBusy, error };

@@ -1,6 +1,7 @@
 /** How a value of each type of Redis is read in pieces, and how a part of it is changed. Keys and values are bytes as Latin-1. */
 import type { Cell } from '../../../src/admin/console-api.ts';
 import type { Field, Values } from '../../actions.ts';
+import { asApiError } from '../../api.ts';
 import type { PieceLoader } from './queries.ts';
 import type { Sheet } from './sheet.ts';
 import { streamSheet } from './stream-sheet.ts';
@@ -43,7 +44,7 @@ export interface RedisType {
   readonly partColumn?: number;
   readonly edited?: string;
   readonly add: Addition;
-  loader(ask: Ask, key: string, length: number, isReversed: boolean): PieceLoader<Cell[]>;
+  loader(ask: Ask, key: string, isReversed: boolean): PieceLoader<Cell[]>;
   /** `part` is a field, index or member. Left out where nothing can be changed in place. */
   edit?(key: string, part: string): Edit;
 }
@@ -64,15 +65,38 @@ function scanning(command: string, rows: (items: string[]) => string[][]): Redis
     };
 }
 
-function ranging(
-  read: (ask: Ask, key: string, first: number, last: number) => Promise<string[][]>,
-  fixedCount?: number,
-): RedisType['loader'] {
-  return (ask, key, length) =>
-    async (cursor = '0', count) => {
-      const end = Number(cursor) + (fixedCount ?? count);
-      return { items: await read(ask, key, Number(cursor), end - 1), next: end < length ? String(end) : undefined };
+/**
+ * For what is read by position, from `first` to `last`. Writes shift the positions, so that pieces from two moments would repeat or
+ * miss rows. Each piece is therefore read from the start, as long as that fits into one reply. One row too many tells that there are more.
+ */
+function ranging(read: (first: number, last: number) => Promise<Cell[][]>): PieceLoader<Cell[]> {
+  return async (cursor = '0', count) => {
+    const end = Number(cursor) + count;
+    const pieceFrom = async (first: number) => {
+      const rows = await read(first, end);
+      const next = rows.length > end - first ? String(end) : undefined;
+      return { items: rows.slice(0, end - first), next, replaces: first === 0 };
     };
+    return pieceFrom(0).catch((error: unknown) => {
+      if (cursor === '0' || asApiError(error).code !== 'TOO_LARGE') throw error;
+      return pieceFrom(Number(cursor));
+    });
+  };
+}
+
+/** Rows of rank, member and score. The highest score has rank 1. */
+async function fromHighest(ask: Ask, key: string, first: number, last: number): Promise<string[][]> {
+  const members = pairs(await ask<string[]>('ZRANGE', key, first, last, 'REV', 'WITHSCORES'));
+  return members.map((pair, at) => [String(first + at + 1), ...pair]);
+}
+
+/** The length only chooses where to begin. The ranks come from the command that reads the members, so they hold if it has changed. */
+async function fromLowest(ask: Ask, key: string, first: number, last: number): Promise<string[][]> {
+  for (let margin = 0; ; margin = 2 * margin + last + 1) {
+    const top = Math.max(0, (await ask<number>('ZCARD', key)) - 1 - last - margin);
+    const rows = await fromHighest(ask, key, top, -1 - first);
+    if (top === 0 || rows.length > last - first) return rows.reverse();
+  }
 }
 
 export const TYPES: Readonly<Record<string, RedisType>> = {
@@ -80,10 +104,14 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     lengthCommand: 'STRLEN',
     noun: 'byte',
     add: { fields: [VALUE], words: (key, { value = '' }) => ['SET', key, value, 'NX'] },
-    loader: ranging(
-      async (ask, key, first, last) => [[await ask<string>('GETRANGE', key, first, last)]],
-      STRING_PIECE_BYTES,
-    ),
+    loader:
+      (ask, key) =>
+      async (cursor = '0') => {
+        const end = Number(cursor) + STRING_PIECE_BYTES;
+        const bytes = await ask<string>('GETRANGE', key, cursor, end);
+        const next = bytes.length > STRING_PIECE_BYTES ? String(end) : undefined;
+        return { items: [[bytes.slice(0, STRING_PIECE_BYTES)]], next };
+      },
     edit: (key) => ({ read: ['GET', key], write: (value) => ['SET', key, value, 'KEEPTTL'] }),
   },
   hash: {
@@ -111,9 +139,10 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     sheet: fixed(['Index', 'Element'], 0),
     edited: 'Element',
     add: { fields: [VALUE], words: (key, { value = '' }) => ['RPUSH', key, value] },
-    loader: ranging(async (ask, key, first, last) =>
-      (await ask<string[]>('LRANGE', key, first, last)).map((item, index) => [String(first + index), item]),
-    ),
+    loader: (ask, key) =>
+      ranging(async (first, last) =>
+        (await ask<string[]>('LRANGE', key, first, last)).map((item, index) => [String(first + index), item]),
+      ),
     edit: (key, index) => ({ read: ['LINDEX', key, index], write: (value) => ['LSET', key, index, value] }),
   },
   zset: {
@@ -127,14 +156,8 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
       fields: [MEMBER, { name: 'score', label: 'Score' }],
       words: (key, { member = '', score = '' }) => ['ZADD', key, 'NX', score, member],
     },
-    loader: (ask, key, length, isReversed) =>
-      ranging(async (_ask, _key, first, last) => {
-        const members = pairs(
-          await ask<string[]>('ZRANGE', key, first, last, ...(isReversed ? [] : ['REV']), 'WITHSCORES'),
-        );
-        // The highest score has rank 1 in both orders.
-        return members.map((pair, at) => [String(isReversed ? length - first - at : first + at + 1), ...pair]);
-      })(ask, key, length, isReversed),
+    loader: (ask, key, isReversed) =>
+      ranging((first, last) => (isReversed ? fromLowest : fromHighest)(ask, key, first, last)),
     edit: (key, member) => ({ read: ['ZSCORE', key, member], write: (score) => ['ZADD', key, score, member] }),
   },
   stream: {
@@ -143,7 +166,7 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     sheet: streamSheet,
     orders: ['Newest first', 'Oldest first'],
     add: { fields: [FIELD, VALUE], words: (key, { field = '', value = '' }) => ['XADD', key, '*', field, value] },
-    loader: (ask, key, _length, isReversed) => async (cursor, count) => {
+    loader: (ask, key, isReversed) => async (cursor, count) => {
       const range = isReversed ? ['XRANGE', key, cursor ?? '-', '+'] : ['XREVRANGE', key, cursor ?? '+', '-'];
       const entries = await ask<[string, string[]][]>(...range, 'COUNT', count);
       const items = entries.map(([id, fields]) => [id, ...fields]);

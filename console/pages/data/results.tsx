@@ -38,7 +38,7 @@ export function RowTable({ label, isPartial, hasNulls = true, decode = String, b
   const cell = (value: Cell | undefined) => {
     if (value == null) return hasNulls ? <span class="null">NULL</span> : <span class="muted">{NOTHING}</span>;
     if (typeof value === 'string') return <LongText text={decode(value)} first={CELL_CHARS} />;
-    return <InPieces value={value} decode={decode} />;
+    return <InPieces key={value.digest} value={value} decode={decode} />;
   };
   const title = (name: string, type: string | undefined) => (
     <>
