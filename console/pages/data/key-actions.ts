@@ -1,14 +1,29 @@
 /** What is done to a Redis key in a dialog, apart from editing a value. */
 
+import type { Query } from '../../../src/admin/console-api.ts';
 import { shellLine } from '../../../src/base/shell-line.ts';
 import type { Action, Values } from '../../actions.ts';
 import { ApiError } from '../../api.ts';
 import { bytesOf, textOf } from '../../redis-text.ts';
-import { query } from './queries.ts';
+import { query, redis } from './queries.ts';
 import { type RedisType, TYPES, typeTitle } from './redis-types.ts';
 
-async function send(database: string, words: readonly string[]): Promise<unknown> {
-  return ((await query('redis', { database, words, write: true })) as { value: unknown }).value;
+/** Far longer than a command of the console may take. */
+const SAFE_LIFE_MS = 60_000;
+
+async function send(
+  database: string,
+  words: readonly string[],
+  condition: Pick<Query, 'ifUnchanged'> = {},
+): Promise<unknown> {
+  return ((await query('redis', { database, words, write: true, ...condition })) as { value: unknown }).value;
+}
+
+/** What `read` gives, and the condition under which a write runs only while it gives the same. */
+async function readForWrite(database: string, key: string, read: readonly string[]) {
+  const found = await query('redis', { database, words: read, withDigest: true });
+  const { value, digest } = found as { value: unknown; digest: string };
+  return { value, ifUnchanged: { key, read, digest } };
 }
 
 /** The cluster port has database 0 only. */
@@ -37,16 +52,37 @@ export function addKey(database: string, added: (key: string) => void): Action {
       verb: 'Add',
       async run(values) {
         const key = keyOf(values);
-        const read = ['EXISTS', key];
-        const found = await query('redis', { database, words: read, withDigest: true });
-        const { value, digest } = found as { value: number; digest: string };
+        const { value, ifUnchanged } = await readForWrite(database, key, ['EXISTS', key]);
         if (value !== 0) throw new ApiError('CONFLICT', 'the key exists already, and nothing was written');
-        await query('redis', { database, words: wordsFor(values), write: true, ifUnchanged: { key, read, digest } });
+        await send(database, wordsFor(values), { ifUnchanged });
         added(key);
         return 'The key is added.';
       },
     },
   };
+}
+
+/** The key's PTTL, which is -1 if it does not expire. */
+async function lifeOf(database: string, key: string): Promise<number> {
+  const life_ms = Number(await redis(database, 'PTTL', key));
+  if (life_ms === -2) throw goneError();
+  return life_ms;
+}
+
+function goneError(): ApiError {
+  return new ApiError('NOT_FOUND', 'the key is gone', 'Nothing was written.');
+}
+
+/**
+ * Adding to a key that has expired would make a new one without an expiry. Only a key that may expire meanwhile is watched,
+ * since a transaction needs further rights and keeps failing on a busy key.
+ */
+async function sendToExisting(database: string, key: string, words: readonly string[]): Promise<unknown> {
+  const life_ms = await lifeOf(database, key);
+  if (life_ms < 0 || life_ms > SAFE_LIFE_MS) return send(database, words);
+  const { value, ifUnchanged } = await readForWrite(database, key, ['TYPE', key]);
+  if (value === 'none') throw goneError();
+  return send(database, words, { ifUnchanged });
 }
 
 export function addPart(database: string, key: string, type: RedisType, added: () => void): Action {
@@ -58,7 +94,7 @@ export function addPart(database: string, key: string, type: RedisType, added: (
     button: {
       verb: 'Add',
       async run(values) {
-        if ((await send(database, additionOf(type, key, values))) === 0) {
+        if ((await sendToExisting(database, key, additionOf(type, key, values))) === 0) {
           throw new ApiError('CONFLICT', `the ${type.noun} exists already, and nothing was written`);
         }
         added();
