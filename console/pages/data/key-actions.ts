@@ -111,10 +111,12 @@ export function changeExpiry(database: string, key: string, life_ms: number, cha
     title: 'Change the expiry',
     effect: 'The key is deleted when this time has passed. Leave the field empty to keep it for ever.',
     fields: [{ name: 'seconds', label: 'Seconds from now', initial, isOptional: true }],
-    command: ({ seconds }) => commandOf(database, wordsFor(seconds)),
+    command: ({ seconds }) => (seconds === initial ? '' : commandOf(database, wordsFor(seconds))),
     button: {
       verb: 'Change',
       async run({ seconds = '' }) {
+        // The figure has aged since it was read, so setting it again would lengthen the key's life.
+        if (seconds === initial) return 'The expiry is left as it was.';
         // With 0 or less, EXPIRE would delete the key without a confirmation.
         if (!/^([1-9]\d*)?$/.test(seconds)) throw new ApiError('BAD_REQUEST', 'the time is not a whole number above 0');
         const isChanged = (await send(database, wordsFor(seconds))) === 1;

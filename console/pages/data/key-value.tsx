@@ -1,8 +1,9 @@
 /** The value of one Redis key, with the buttons that change it. */
+import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Cell } from '../../../src/admin/console-api.ts';
 import { useCluster } from '../../cluster.ts';
-import { counted, duration, size } from '../../format.ts';
+import { counted, duration, size, time } from '../../format.ts';
 import { useLoaded } from '../../hooks.ts';
 import { Choice, Empty, Loading, LongText, Problem } from '../../parts/basics.tsx';
 import { textOf } from '../../redis-text.ts';
@@ -16,6 +17,14 @@ import { TextView } from './text-view.tsx';
 import { ValueEditor } from './value-editor.tsx';
 
 const NAME_CHARS = 200;
+const FACTS_INTERVAL_MS = 3_000;
+
+interface Facts {
+  readonly typeName: string;
+  readonly type: RedisType;
+  readonly life_ms: number;
+  readonly length: number;
+}
 
 interface KeyValueProps {
   readonly database: string;
@@ -27,26 +36,20 @@ interface KeyValueProps {
 
 export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValueProps) {
   const { propose } = useCluster();
-  /** The field, index or member that is being edited; empty for a whole value. */
-  const [part, setPart] = useState<string>();
+  /** Outlasts the key, so that nobody loses what they have typed. `part` is a field, index or member, and empty for a whole value. */
+  const [edited, setEdited] = useState<{ readonly type: RedisType; readonly part: string }>();
   const [order, setOrder] = useState<'usual' | 'reversed'>('usual');
+  const [reloads, setReloads] = useState(0);
   const ask: Ask = (...words) => redis(database, ...words);
-  const { value: facts, error } = useLoaded(name, async () => {
-    const [typeName, life_ms] = await Promise.all([ask<string>('TYPE', name), ask<number>('PTTL', name)]);
-    const type = TYPES[typeName];
-    return type
-      ? { typeName, type, life_ms: Number(life_ms), length: await ask<number>(...type.lengthCommand.split(' '), name) }
-      : null;
-  });
-  if (error) return <Problem error={error} />;
-  if (facts === undefined) return <Loading />;
-  if (facts === null) return <Empty>The key is gone.</Empty>;
-  const { typeName, type, life_ms, length } = facts;
-  const isWhole = type.sheet === undefined;
+  const { value: facts, error, reload } = useLoaded(name, () => factsOf(ask, name), FACTS_INTERVAL_MS);
   const button = (label: string, onClick: () => void, style?: string) => (
     <WriteButton {...{ label, write, style, onClick }} />
   );
-  return (
+  const reloadAll = (): void => {
+    reload();
+    setReloads(reloads + 1);
+  };
+  const shown = ({ typeName, type, life_ms, length }: Facts) => (
     <>
       <h3 class="code">
         <LongText text={textOf(name)} first={NAME_CHARS} />
@@ -68,33 +71,69 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
               onChange={setOrder}
             />
           )}
-          {isWhole
-            ? button('Edit', () => setPart(''))
+          {type.sheet === undefined
+            ? button('Edit', () => setEdited({ type, part: '' }))
             : button(`Add ${type.noun}`, () => propose(addPart(database, name, type, onEdited)))}
           {button('Expiry', () => propose(changeExpiry(database, name, life_ms, onEdited)))}
           {button('Delete', () => propose(deleteKey(database, name, onDeleted)), 'risky')}
         </div>
       </div>
-      <Content
-        key={order}
-        name={name}
-        type={type}
-        load={type.loader(ask, name, order === 'reversed')}
-        onEdit={write && type.edit ? setPart : undefined}
-      />
-      {typeName === 'stream' && <StreamGroups database={database} name={name} />}
-      {part !== undefined && type.edit && (
+      <Fragment key={`${typeName} ${order} ${reloads}`}>
+        <ReadAt onReload={reloadAll} />
+        <Content
+          name={name}
+          type={type}
+          load={type.loader(ask, name, order === 'reversed')}
+          onEdit={write && type.edit ? (part) => setEdited({ type, part }) : undefined}
+        />
+        {typeName === 'stream' && <StreamGroups database={database} name={name} />}
+      </Fragment>
+    </>
+  );
+  return (
+    <>
+      <Problem error={error} />
+      {facts === undefined && !error && <Loading />}
+      {facts === null && <Empty>The key is gone.</Empty>}
+      {facts && shown(facts)}
+      {edited?.type.edit && (
         <ValueEditor
-          title={`Edit ${textOf((isWhole ? name : part).slice(0, NAME_CHARS))}`}
-          label={type.edited ?? 'Value'}
+          title={`Edit ${textOf((edited.type.sheet ? edited.part : name).slice(0, NAME_CHARS))}`}
+          label={edited.type.edited ?? 'Value'}
           {...{ database, name }}
-          edit={type.edit(name, part)}
-          isDocument={type.title === 'JSON'}
-          onClose={() => setPart(undefined)}
+          edit={edited.type.edit(name, edited.part)}
+          isDocument={edited.type.title === 'JSON'}
+          onClose={() => setEdited(undefined)}
           onSaved={onEdited}
         />
       )}
     </>
+  );
+}
+
+/** Null for a key that is gone. */
+async function factsOf(ask: Ask, name: string): Promise<Facts | null> {
+  const [typeName, life_ms] = await Promise.all([ask<string>('TYPE', name), ask<number>('PTTL', name)]);
+  const type = TYPES[typeName];
+  if (type === undefined || life_ms === -2) return null;
+  return {
+    typeName,
+    type,
+    life_ms: Number(life_ms),
+    length: await ask<number>(...type.lengthCommand.split(' '), name),
+  };
+}
+
+/** The value does not follow the key by itself: it may be large, and rows would move under the pointer. */
+function ReadAt({ onReload }: { readonly onReload: () => void }) {
+  const [at_ms] = useState(Date.now);
+  return (
+    <p class="muted">
+      The value was opened at {time(at_ms)}.{' '}
+      <button type="button" class="link" onClick={onReload}>
+        Reload
+      </button>
+    </p>
   );
 }
 

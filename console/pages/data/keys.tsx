@@ -39,6 +39,8 @@ export function Keys({ database, write, changes, onChanged }: KeysProps) {
     setChosen(key);
     onChanged();
   };
+  const readAgain = (): void => setEdits((before) => before + 1);
+  const choose = (key: string): void => (key === chosen ? readAgain() : setChosen(key));
   const version = `${changes} ${search.round}`;
   return (
     <div class="row">
@@ -71,7 +73,7 @@ export function Keys({ database, write, changes, onChanged }: KeysProps) {
           {...{ database, edits, opened, chosen }}
           pattern={search.pattern}
           onOpen={setOpened}
-          onChoose={setChosen}
+          onChoose={choose}
         />
       </Card>
       <Card title="Value">
@@ -82,7 +84,7 @@ export function Keys({ database, write, changes, onChanged }: KeysProps) {
             key={`${version} ${edits} ${chosen}`}
             {...{ database, write }}
             name={chosen}
-            onEdited={() => setEdits((before) => before + 1)}
+            onEdited={readAgain}
             onDeleted={onChanged}
           />
         )}
