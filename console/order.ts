@@ -2,6 +2,8 @@
 export type Sortable = string | number | null | undefined;
 
 export const NUMERAL = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
+/** As Redis, CQL and PostgreSQL write it. */
+const INFINITY = /^[+-]?inf(inity)?$/i;
 
 export const compareTexts = new Intl.Collator('en', { numeric: true }).compare;
 
@@ -20,5 +22,6 @@ function ascending(a: string | number, b: string | number): number {
 }
 
 function numberIn(value: string | number): number | undefined {
+  if (typeof value === 'string' && INFINITY.test(value)) return value.startsWith('-') ? -Infinity : Infinity;
   return typeof value === 'number' || NUMERAL.test(value) ? Number(value) : undefined;
 }

@@ -50,7 +50,10 @@ export function Table<Row>({ label, columns, rows, empty, step = Infinity, isPar
   // A row keeps its first place as its key, so that what was loaded into a cell moves with it.
   const entries = [...rows.entries()];
   const order = sorting && columns[sorting.column]?.[3];
-  if (order) entries.sort(([, a], [, b]) => compare(order(a), order(b), sorting.isDescending));
+  if (order) {
+    const keys = rows.map((row) => order(row));
+    entries.sort(([a], [b]) => compare(keys[a], keys[b], sorting.isDescending));
+  }
   return (
     <>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reachable by keyboard */}

@@ -9,6 +9,7 @@ import { type Column, Table } from '../../parts/table.tsx';
 import { holdsNumbers, wrappingOf } from './column-kind.ts';
 import { type Pieces, pieceOf } from './queries.ts';
 import type { Sheet } from './sheet.ts';
+import { sortKeyOf } from './sort-key.ts';
 
 const CELL_CHARS = 200;
 
@@ -52,7 +53,7 @@ export function RowTable({ label, isPartial, hasNulls = true, decode = String, b
       title(name, types?.[index]),
       (row) => (wrapping === 'never' ? cell(row[index]) : <div class={`wrapped-${wrapping}`}>{cell(row[index])}</div>),
       holdsNumbers(sheet, index) ? 'code number' : wrapping === 'always' ? 'code' : 'code whole',
-      (row) => startOf(row[index]),
+      (row) => orderOf(row[index], types?.[index]),
     ];
   });
   if (buttons) shown.push(['Actions', buttons, 'buttons']);
@@ -63,8 +64,9 @@ export function RowTable({ label, isPartial, hasNulls = true, decode = String, b
   );
 }
 
-function startOf(cell: Cell | undefined): string | undefined {
-  return (typeof cell === 'string' ? cell : cell?.start)?.slice(0, CELL_CHARS);
+function orderOf(cell: Cell | undefined, type: string | undefined): string | undefined {
+  if (cell == null) return undefined;
+  return sortKeyOf((typeof cell === 'string' ? cell : cell.start).slice(0, CELL_CHARS), type);
 }
 
 export function InPieces({ value, decode }: { readonly value: LongValue; readonly decode: Decode }) {
