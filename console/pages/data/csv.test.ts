@@ -14,9 +14,12 @@ test('quotes, commas, backslashes and line breaks stay, and null differs from an
   );
 });
 
-test.each(['=1+1', '+358 40', '-1+1', '@SUM(A1)', '\tx', '\rx', '  =1', '＝1'])('%j is no formula', (text) => {
-  expect([fieldOf(text), fieldOf(text, true)]).toEqual([`"'${text}"`, `"'${text}"`]);
-});
+test.each(['=1+1', '+358 40', '-1+1', '-$A$1', '-1*A1', '@SUM(A1)', '\tx', '\rx', '  =1', '＝1'])(
+  '%j is no formula',
+  (text) => {
+    expect([fieldOf(text), fieldOf(text, true)]).toEqual([`"'${text}"`, `"'${text}"`]);
+  },
+);
 
 test.each(['x;=1+1;', 'x\n=1+1\n', '\n=1', 'x\t @a', 'x;"-1'])(
   'nor has %j one where semicolons divide cells',
@@ -26,8 +29,9 @@ test.each(['x;=1+1;', 'x\n=1+1\n', '\n=1', 'x\t @a', 'x;"-1'])(
   },
 );
 
-test('a negative number stays a number, but only in a column of numbers', () => {
-  expect([fieldOf('-1.5e-7', true), fieldOf('-5'), fieldOf('a-5')]).toEqual(['-1.5e-7', `"'-5"`, '"a-5"']);
+test('a negative number or amount is no formula, in any column', () => {
+  expect(fieldOf('-1.5e-7', true)).toBe('-1.5e-7');
+  for (const text of ['-5', '-1.5e-7', '-$1,000.00', '-1 000,00 €', 'a-5']) expect(fieldOf(text)).toBe(`"${text}"`);
 });
 
 test('a date of CQL loses its quotes, and a text keeps them', () => {

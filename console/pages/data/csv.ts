@@ -11,8 +11,10 @@ const BYTE_ORDER_MARK = '\ufeff';
 const FORMULA_START = /^(?:[\t\r\n]|\s*[=+\-@＝＋－＠])/;
 /** Where the list separator is a semicolon, Excel overlooks the quotes of all columns but the first, and begins a cell behind each of these. */
 const BEFORE_INNER_FORMULA = /[;\t\r\n](?=[ "]*[=+\-@＝＋－＠])/g;
+/** Nothing in it can be run: digits and their separators, with at most a sign of currency on either side. */
+const NEGATIVE_AMOUNT = /^-\p{Sc}?\d[\d,.\p{Zs}]*\p{Sc}?$/u;
 
-/** Null is an empty field, and an empty text is `""`. `isNumeric` tells the columns in which -5 is a number. */
+/** Null is an empty field, and an empty text is `""`. `isNumeric` tells the columns whose numbers need no quotes. */
 export function csvText(
   columns: readonly string[],
   rows: readonly (readonly (string | null)[])[],
@@ -27,6 +29,7 @@ export function csvText(
 }
 
 function textField(text: string): string {
+  if (NUMERAL.test(text) || NEGATIVE_AMOUNT.test(text)) return `"${text}"`;
   const inert = (FORMULA_START.test(text) ? "'" : '') + text.replace(BEFORE_INNER_FORMULA, "$&'");
   return `"${inert.replaceAll('"', '""')}"`;
 }

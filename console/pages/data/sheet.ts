@@ -39,7 +39,7 @@ export function sheetOfRecords(heads: readonly string[], records: readonly (read
   ]);
   // A leading zero makes it a code, such as a postal one.
   const isNumber = (cell: Cell | undefined): boolean =>
-    cell === null || (typeof cell === 'string' && NUMERAL.test(cell) && !/^0\d/.test(cell));
+    cell === null || cell === '' || (typeof cell === 'string' && NUMERAL.test(cell) && !/^0\d/.test(cell));
   const numeric = [...columns.keys()].filter((at) => rows.every((row) => isNumber(row[at])));
   return { columns: hasOthers ? [...columns, 'Other fields'] : columns, rows, numeric };
 }
