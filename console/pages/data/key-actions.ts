@@ -1,15 +1,21 @@
 /** What is done to a Redis key in a dialog, apart from editing a value. */
 
 import type { Query } from '../../../src/admin/console-api.ts';
-import { shellLine } from '../../../src/base/shell-line.ts';
 import type { Action, Values } from '../../actions.ts';
 import { ApiError } from '../../api.ts';
-import { bytesOf, textOf } from '../../redis-text.ts';
+import type { Cluster } from '../../cluster.ts';
+import { bytesOf } from '../../redis-text.ts';
 import { query, redis } from './queries.ts';
 import { type RedisType, TYPES, typeTitle } from './redis-types.ts';
+import { terminalCommand } from './terminal-command.ts';
 
 /** Far longer than a command of the console may take. */
 const SAFE_LIFE_MS = 60_000;
+
+interface Place {
+  readonly cluster: Cluster;
+  readonly database: string;
+}
 
 async function send(
   database: string,
@@ -26,16 +32,11 @@ async function readForWrite(database: string, key: string, read: readonly string
   return { value, ifUnchanged: { key, read, digest } };
 }
 
-/** The cluster port has database 0 only. */
-function commandOf(database: string, words: readonly string[]): string {
-  return shellLine('redis-cli', ...(database === '0' ? ['-c'] : ['-p', 6380, '-n', database]), ...words.map(textOf));
-}
-
 function additionOf({ add }: RedisType, key: string, typed: Values): readonly string[] {
   return add.words(key, Object.fromEntries(Object.entries(typed).map(([name, text]) => [name, bytesOf(text)])));
 }
 
-export function addKey(database: string, added: (key: string) => void): Action {
+export function addKey({ cluster, database }: Place, added: (key: string) => void): Action {
   const typeOf = ({ type = '' }: Values): RedisType => TYPES[type] as RedisType;
   const keyOf = ({ key = '' }: Values): string => bytesOf(key);
   const wordsFor = (values: Values): readonly string[] => additionOf(typeOf(values), keyOf(values), values);
@@ -47,7 +48,7 @@ export function addKey(database: string, added: (key: string) => void): Action {
       { name: 'type', label: 'Type', choices: Object.keys(TYPES).map((name) => [name, typeTitle(name)]) },
     ],
     moreFields: (values) => typeOf(values).add.fields,
-    command: (values) => commandOf(database, wordsFor(values)),
+    command: (values) => terminalCommand(cluster, database, wordsFor(values)),
     button: {
       verb: 'Add',
       async run(values) {
@@ -85,12 +86,12 @@ async function sendToExisting(database: string, key: string, words: readonly str
   return send(database, words, { ifUnchanged });
 }
 
-export function addPart(database: string, key: string, type: RedisType, added: () => void): Action {
+export function addPart({ cluster, database }: Place, key: string, type: RedisType, added: () => void): Action {
   return {
     title: `Add ${type.noun}`,
     effect: 'The key keeps its expiry, and all that it holds.',
     fields: type.add.fields,
-    command: (values) => commandOf(database, additionOf(type, key, values)),
+    command: (values) => terminalCommand(cluster, database, additionOf(type, key, values)),
     button: {
       verb: 'Add',
       async run(values) {
@@ -104,14 +105,14 @@ export function addPart(database: string, key: string, type: RedisType, added: (
   };
 }
 
-export function changeExpiry(database: string, key: string, life_ms: number, changed: () => void): Action {
+export function changeExpiry({ cluster, database }: Place, key: string, life_ms: number, changed: () => void): Action {
   const wordsFor = (seconds = ''): string[] => (seconds === '' ? ['PERSIST', key] : ['EXPIRE', key, seconds]);
   const initial = life_ms < 0 ? '' : String(Math.ceil(life_ms / 1_000));
   return {
     title: 'Change the expiry',
     effect: 'The key is deleted when this time has passed. Leave the field empty to keep it for ever.',
     fields: [{ name: 'seconds', label: 'Seconds from now', initial, isOptional: true }],
-    command: ({ seconds }) => (seconds === initial ? '' : commandOf(database, wordsFor(seconds))),
+    command: ({ seconds }) => (seconds === initial ? '' : terminalCommand(cluster, database, wordsFor(seconds))),
     button: {
       verb: 'Change',
       async run({ seconds = '' }) {
@@ -127,13 +128,13 @@ export function changeExpiry(database: string, key: string, life_ms: number, cha
   };
 }
 
-export function deleteKey(database: string, key: string, deleted: () => void): Action {
+export function deleteKey({ cluster, database }: Place, key: string, deleted: () => void): Action {
   const words = ['UNLINK', key];
   return {
     title: 'Delete the key',
     effect: 'It comes back only from a backup.',
     confirmation: 'delete',
-    command: () => commandOf(database, words),
+    command: () => terminalCommand(cluster, database, words),
     button: {
       verb: 'Delete',
       async run() {

@@ -35,7 +35,9 @@ interface KeyValueProps {
 }
 
 export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValueProps) {
-  const { propose } = useCluster();
+  const cluster = useCluster();
+  const { propose } = cluster;
+  const place = { cluster, database };
   /** Outlasts the key, so that nobody loses what they have typed. `part` is a field, index or member, and empty for a whole value. */
   const [edited, setEdited] = useState<{ readonly type: RedisType; readonly part: string }>();
   const [order, setOrder] = useState<'usual' | 'reversed'>('usual');
@@ -73,9 +75,9 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
           )}
           {type.sheet === undefined
             ? button('Edit', () => setEdited({ type, part: '' }))
-            : button(`Add ${type.noun}`, () => propose(addPart(database, name, type, onEdited)))}
-          {button('Expiry', () => propose(changeExpiry(database, name, life_ms, onEdited)))}
-          {button('Delete', () => propose(deleteKey(database, name, onDeleted)), 'risky')}
+            : button(`Add ${type.noun}`, () => propose(addPart(place, name, type, onEdited)))}
+          {button('Expiry', () => propose(changeExpiry(place, name, life_ms, onEdited)))}
+          {button('Delete', () => propose(deleteKey(place, name, onDeleted)), 'risky')}
         </div>
       </div>
       <Fragment key={`${typeName} ${order} ${reloads}`}>

@@ -34,7 +34,9 @@ export function Keys({ database, write, changes, onChanged }: KeysProps) {
   const [opened, setOpened] = useState<ReadonlyMap<string, number>>(new Map());
   const [chosen, setChosen] = useState<string>();
   const [edits, setEdits] = useState(0);
-  const { propose } = useCluster();
+  const cluster = useCluster();
+  const { propose } = cluster;
+  const place = { cluster, database };
   const showAdded = (key: string): void => {
     setChosen(key);
     onChanged();
@@ -46,7 +48,7 @@ export function Keys({ database, write, changes, onChanged }: KeysProps) {
     <div class="row">
       <Card
         title="Keys"
-        tools={<WriteButton label="Add a key" write={write} onClick={() => propose(addKey(database, showAdded))} />}
+        tools={<WriteButton label="Add a key" write={write} onClick={() => propose(addKey(place, showAdded))} />}
       >
         <form
           class="inline-form"
