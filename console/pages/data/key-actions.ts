@@ -138,9 +138,9 @@ export function deleteKey({ cluster, database }: Place, key: string, deleted: ()
     button: {
       verb: 'Delete',
       async run() {
-        await send(database, words);
+        const isDeleted = (await send(database, words)) === 1;
         deleted();
-        return 'The key is deleted.';
+        return isDeleted ? 'The key is deleted.' : 'The key was gone already, so nothing was deleted.';
       },
     },
   };
