@@ -2,6 +2,7 @@
 import type { Rows } from '../../../src/admin/console-api.ts';
 import { counted, size } from '../../format.ts';
 import { rowsOf } from './queries.ts';
+import { sqlLiteral } from './sql-table.ts';
 
 const ROWS_MAX = 1_000;
 const RING_TOKENS = 2 ** 64;
@@ -36,8 +37,8 @@ export function cqlSize(ranges: Rows['rows']): string {
   return `${word} ${counted(partitions, 'partition')} of about ${size(Number(ranges[0]?.[3]))} each, ${size(partitions * Number(ranges[0]?.[3]))} in all`;
 }
 
-export async function sqlFacts(database: string, oid: number): Promise<TableFacts> {
-  const [row] = (await rowsOf('postgres', { database, text: sqlFactsQuery(oid) })).rows;
+export async function sqlFacts(database: string, id: string): Promise<TableFacts> {
+  const [row] = (await rowsOf('postgres', { database, text: sqlFactsQuery(id) })).rows;
   if (row === undefined) return { size: 'The table is gone.', definition: '' };
   const [table_bytes, index_bytes, rows, ...parts] = row;
   const sizes = [
@@ -49,7 +50,8 @@ export async function sqlFacts(database: string, oid: number): Promise<TableFact
 }
 
 /** The sizes include partitions. `reltuples` is -1 until a table has been analyzed. */
-function sqlFactsQuery(oid: number): string {
+function sqlFactsQuery(id: string): string {
+  const oid = `to_regclass(${sqlLiteral(id)})`;
   return `SELECT stored.*,
       (SELECT string_agg(concat_ws(' ', quote_ident(attname), format_type(atttypid, atttypmod),
           CASE WHEN attnotnull THEN 'NOT NULL' END,
@@ -67,6 +69,6 @@ function sqlFactsQuery(oid: number): string {
     FROM pg_catalog.pg_class c,
       (SELECT sum(pg_table_size(oid::regclass)), sum(pg_indexes_size(oid::regclass)), CASE WHEN min(reltuples) >= 0 THEN sum(reltuples::float8) END
         FROM pg_catalog.pg_class
-        WHERE relkind IN ('r', 'm') AND (oid = ${oid} OR oid IN (SELECT relid FROM pg_partition_tree(${oid}::regclass)))) stored
+        WHERE relkind IN ('r', 'm') AND (oid = ${oid} OR oid IN (SELECT relid FROM pg_partition_tree(${oid})))) stored
     WHERE c.oid = ${oid}`;
 }

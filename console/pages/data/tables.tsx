@@ -4,24 +4,15 @@ import type { Rows } from '../../../src/admin/console-api.ts';
 import { counted } from '../../format.ts';
 import { useLoaded } from '../../hooks.ts';
 import { Card, Choice, Empty, Loading, Problem } from '../../parts/basics.tsx';
-import { rowsOf, usePieces } from './queries.ts';
+import { type Piece, rowsOf, usePieces } from './queries.ts';
 import { NameList, PiecesEnd, type Row, RowTable } from './results.tsx';
 import { SaveCsv } from './save-csv.tsx';
+import { SQL_TABLES, sqlRows } from './sql-table.ts';
 import { cqlFacts, sqlFacts } from './table-facts.ts';
 
 type TableDoor = 'cql' | 'postgres';
 
-/** Rows of schema, name and, for SQL, the columns of the primary key as a quoted list, and the oid. */
-const LISTS: Readonly<Record<TableDoor, string>> = {
-  cql: 'SELECT keyspace_name, table_name FROM system_schema.tables',
-  postgres: `SELECT n.nspname, c.relname,
-      (SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY array_position(i.indkey::int2[], a.attnum))
-        FROM pg_catalog.pg_index i JOIN pg_catalog.pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey)
-        WHERE i.indrelid = c.oid AND i.indisprimary), c.oid
-    FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-    WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND n.nspname !~ '^(pg_|information_schema$)' AND has_table_privilege(c.oid, 'SELECT')
-    ORDER BY 1, 2`,
-};
+const CQL_TABLES = 'SELECT keyspace_name, table_name FROM system_schema.tables';
 
 const VIEWS = [
   ['Rows', 'Rows'],
@@ -32,25 +23,16 @@ function quoted(name: Row[number] | undefined): string {
   return `"${String(name).replaceAll('"', '""')}"`;
 }
 
-/** CQL pages by the door's own state, SQL by offset. */
-async function page(door: TableDoor, database: string, text: string, cursor: string | undefined, count: number) {
-  if (door === 'cql') {
-    const onlyReadable = text === LISTS.cql;
-    const { columns, types, rows, next } = await rowsOf(door, {
-      text,
-      rows: count,
-      onlyReadable,
-      ...(cursor && { page: cursor }),
-    });
-    return { columns, types, items: rows, next };
-  }
+async function cqlRows(text: string, cursor: string | undefined, count: number) {
+  const asked = { text, rows: count, onlyReadable: text === CQL_TABLES, ...(cursor && { page: cursor }) };
+  const { columns, types, rows, next } = await rowsOf('cql', asked);
+  return { columns, types, items: rows, next };
+}
+
+async function sqlTables(database: string, cursor: string | undefined, count: number): Promise<Piece<Row>> {
   const offset = Number(cursor ?? 0);
-  const { columns, types, rows } = await rowsOf(door, {
-    text: `${text} LIMIT ${count} OFFSET ${offset}`,
-    database,
-    rows: count,
-  });
-  return { columns, types, items: rows, next: rows.length < count ? undefined : String(offset + count) };
+  const { rows, hasMore } = await rowsOf('postgres', { database, text: `${SQL_TABLES} OFFSET ${offset}`, rows: count });
+  return { items: rows, next: hasMore ? String(offset + count) : undefined };
 }
 
 interface Place {
@@ -88,7 +70,9 @@ function TableList({
   chosen,
   onChoose,
 }: Place & { readonly chosen: Row | undefined; readonly onChoose: (table: Row | undefined) => void }) {
-  const pieces = usePieces<Row>((cursor, count) => page(door, database, LISTS[door], cursor, 10 * count));
+  const pieces = usePieces<Row>((cursor, count) =>
+    door === 'cql' ? cqlRows(CQL_TABLES, cursor, 10 * count) : sqlTables(database, cursor, 10 * count),
+  );
   const tables = pieces.items?.filter(
     ([schema]) =>
       door !== 'cql' || !/^system(_(auth|schema|distributed|traces|views|virtual_schema))?$/.test(String(schema)),
@@ -109,16 +93,13 @@ function TableList({
 }
 
 function TableRows({ door, database, table }: Place & { readonly table: Row }) {
-  const [schema, name, primaryKey] = table;
+  const [schema, name] = table;
   const head = useRef<Pick<Rows, 'columns' | 'types'>>({ columns: [] });
   const pieces = usePieces<Row>(async (cursor, count) => {
-    const piece = await page(
-      door,
-      database,
-      `SELECT * FROM ${idOf(table)}${primaryKey ? ` ORDER BY ${primaryKey}` : ''}`,
-      cursor,
-      count,
-    );
+    const id = idOf(table);
+    const piece = await (door === 'cql'
+      ? cqlRows(`SELECT * FROM ${id}`, cursor, count)
+      : sqlRows(database, id, cursor, count));
     head.current = { columns: piece.columns, types: piece.types };
     return piece;
   });
@@ -136,9 +117,9 @@ function TableRows({ door, database, table }: Place & { readonly table: Row }) {
 }
 
 function TableDefinition({ door, database, table }: Place & { readonly table: Row }) {
-  const [schema, name, , oid] = table;
+  const [schema, name] = table;
   const { value: facts, error } = useLoaded('facts', () =>
-    door === 'cql' ? cqlFacts(idOf(table), String(schema), String(name)) : sqlFacts(database, Number(oid)),
+    door === 'cql' ? cqlFacts(idOf(table), String(schema), String(name)) : sqlFacts(database, idOf(table)),
   );
   if (facts === undefined) return error ? <Problem error={error} /> : <Loading />;
   return (
