@@ -79,6 +79,16 @@ export function usePieces<Item>(load: PieceLoader<Item>): Pieces<Item> {
   return { items: state?.items, more: state?.next === undefined ? undefined : more, isBusy, error };
 }
 
+/** For a door that gives a cursor with every full piece, also with the last one. */
+export function lookingAhead<Item>(load: PieceLoader<Item>): PieceLoader<Item> {
+  return async (cursor, count) => {
+    const piece = await load(cursor, count);
+    // A failure belongs to the next piece, and is shown when that is asked for.
+    const ahead = piece.next === undefined ? undefined : await load(piece.next, 1).catch(() => undefined);
+    return ahead?.items.length === 0 ? { ...piece, next: ahead.next } : piece;
+  };
+}
+
 function asMuchAsFits<Item>(
   load: PieceLoader<Item>,
   cursor: string | undefined,

@@ -2,7 +2,7 @@
 import type { Cell } from '../../../src/admin/console-api.ts';
 import type { Field, Values } from '../../actions.ts';
 import { asApiError } from '../../api.ts';
-import type { PieceLoader } from './queries.ts';
+import { lookingAhead, type PieceLoader } from './queries.ts';
 import type { Sheet } from './sheet.ts';
 import { streamSheet } from './stream-sheet.ts';
 
@@ -59,10 +59,10 @@ function fixed(columns: readonly string[], ...numeric: number[]): (rows: readonl
 
 function scanning(command: string, rows: (items: string[]) => string[][]): RedisType['loader'] {
   return (ask, key) =>
-    async (cursor = '0', count) => {
+    lookingAhead(async (cursor = '0', count) => {
       const [next, items] = await ask<Scanned>(command, key, cursor, 'COUNT', count);
       return { items: rows(items), next: next === '0' ? undefined : next };
-    };
+    });
 }
 
 /**
@@ -168,9 +168,9 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     add: { fields: [FIELD, VALUE], words: (key, { field = '', value = '' }) => ['XADD', key, '*', field, value] },
     loader: (ask, key, isReversed) => async (cursor, count) => {
       const range = isReversed ? ['XRANGE', key, cursor ?? '-', '+'] : ['XREVRANGE', key, cursor ?? '+', '-'];
-      const entries = await ask<[string, string[]][]>(...range, 'COUNT', count);
-      const items = entries.map(([id, fields]) => [id, ...fields]);
-      return { items, next: entries.length < count ? undefined : `(${entries.at(-1)?.[0]}` };
+      const entries = await ask<[string, string[]][]>(...range, 'COUNT', count + 1);
+      const items = entries.slice(0, count).map(([id, fields]) => [id, ...fields]);
+      return { items, next: entries.length > count ? `(${items.at(-1)?.[0]}` : undefined };
     },
   },
   'ReJSON-RL': {

@@ -4,7 +4,7 @@ import type { Rows } from '../../../src/admin/console-api.ts';
 import { counted } from '../../format.ts';
 import { useLoaded } from '../../hooks.ts';
 import { Card, Choice, Empty, Loading, Problem } from '../../parts/basics.tsx';
-import { type Piece, rowsOf, usePieces } from './queries.ts';
+import { lookingAhead, type Piece, type PieceLoader, rowsOf, usePieces } from './queries.ts';
 import { NameList, PiecesEnd, type Row, RowTable } from './results.tsx';
 import { SaveCsv } from './save-csv.tsx';
 import { SQL_TABLES, sqlRows } from './sql-table.ts';
@@ -95,14 +95,15 @@ function TableList({
 function TableRows({ door, database, table }: Place & { readonly table: Row }) {
   const [schema, name] = table;
   const head = useRef<Pick<Rows, 'columns' | 'types'>>({ columns: [] });
-  const pieces = usePieces<Row>(async (cursor, count) => {
+  const load: PieceLoader<Row> = async (cursor, count) => {
     const id = idOf(table);
     const piece = await (door === 'cql'
       ? cqlRows(`SELECT * FROM ${id}`, cursor, count)
       : sqlRows(database, id, cursor, count));
     head.current = { columns: piece.columns, types: piece.types };
     return piece;
-  });
+  };
+  const pieces = usePieces(door === 'cql' ? lookingAhead(load) : load);
   const sheet = { ...head.current, rows: pieces.items ?? [] };
   const isPartial = pieces.more !== undefined;
   return (

@@ -35,8 +35,8 @@ test('a statement that may change something runs to its end, however much it ret
   expect(await run(true, 1_000)).toEqual({ made: 5_000, shown: 10, hasMore: true });
 });
 
-test('a read stops after the rows that are shown', async () => {
-  expect(await run(false, 1_000)).toEqual({ made: 10, shown: 10, hasMore: true });
+test('a read stops one row after those that are shown', async () => {
+  expect(await run(false, 1_000)).toEqual({ made: 11, shown: 10, hasMore: true });
 });
 
 test('the rows that are shown are bounded', async () => {

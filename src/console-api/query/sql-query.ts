@@ -64,7 +64,8 @@ export async function querySql(socket: Socket, query: Query, user: string, bytes
     const result = resultOf(await exchange(message));
     if ('error' in result) return result;
   }
-  const answers = await exchange(extendedQuery(sql, query.write ? ALL_ROWS : rowLimit(query)));
+  // The server suspends at its limit without knowing whether a row follows, so one more is asked for.
+  const answers = await exchange(extendedQuery(sql, query.write ? ALL_ROWS : rowLimit(query) + 1));
   const untyped = resultOf(answers, mayLeaveState(sql) ? [STATE_ENDED] : []);
   const result = 'error' in untyped ? untyped : { ...untyped, types: await typesOf(answers, exchange) };
   if (query.write) return result;
