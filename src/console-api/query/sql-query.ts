@@ -5,7 +5,7 @@
  */
 
 import type { Socket } from 'node:net';
-import type { Query, QueryResult } from '../../admin/console-api.ts';
+import type { Query, QueryResult, Rows } from '../../admin/console-api.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import { ReplyTooLarge } from '../../doors/common/local-socket.ts';
 import { analyse } from '../../doors/postgres/sql/analyse.ts';
@@ -31,6 +31,7 @@ const MODIFIER_OFFSET = 12;
 const STATEMENT_TIMEOUT_MS = QUERY_TIMEOUT_MS - 3_000;
 const READ_ONLY_TRANSACTION = '25006';
 const ALL_ROWS = 0;
+const TEXT_FORMAT = 0;
 /** Type and length. */
 const MESSAGE_HEAD_BYTES = 5;
 const NOTICES_MAX = 100;
@@ -101,7 +102,7 @@ function exchangeOver(socket: Socket, rows_max: number, bytes_max: number): (sen
   let answers: Answers = { messages: [], rowCount: 0, hasMore: false };
   let held_bytes = 0;
   const take = ({ type, body }: Message): void => {
-    const isDropped = type === 'D' && ++answers.rowCount > rows_max;
+    const isDropped = (type === 'D' || type === 'd') && ++answers.rowCount > rows_max;
     if (isDropped || type === 's') answers.hasMore = true;
     if (isDropped) held_bytes -= MESSAGE_HEAD_BYTES + body.length;
     // A copy, which does not keep the dropped rows of its chunk alive.
@@ -165,12 +166,22 @@ function resultOf({ messages, hasMore }: Answers, ownWarnings: readonly string[]
   const completion = messages.find(({ type }) => type === 'C')?.body;
   const warnings = [...noticesIn(messages), ...ownWarnings];
   return {
-    columns: columnsOf(messages).map(({ name }) => name),
-    rows: messages.filter(({ type }) => type === 'D').map(({ body }) => rowOf(body)),
+    ...tableOf(messages),
     hasMore,
     ...(completion && { tag: textFields(completion)[0] ?? '' }),
     ...(warnings.length > 0 && { warnings }),
   };
+}
+
+/** COPY TO STDOUT sends a CopyOutResponse, which begins with the format, and then a CopyData for each row. */
+function tableOf(messages: readonly Message[]): Pick<Rows, 'columns' | 'rows'> {
+  const bodiesOf = (wanted: string): Buffer[] => messages.filter(({ type }) => type === wanted).map(({ body }) => body);
+  const [copy] = bodiesOf('H');
+  if (copy === undefined)
+    return { columns: columnsOf(messages).map(({ name }) => name), rows: bodiesOf('D').map((body) => rowOf(body)) };
+  const lineOf = (data: Buffer): string =>
+    copy[0] === TEXT_FORMAT ? data.toString().replace(/\n$/, '') : `\\x${data.toString('hex')}`;
+  return { columns: ['COPY'], rows: bodiesOf('d').map((data) => [lineOf(data)]) };
 }
 
 function noticesIn(messages: readonly Message[]): string[] {
