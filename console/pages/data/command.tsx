@@ -31,6 +31,8 @@ export function Command({
 }) {
   const [text, setText] = useState('');
   const [outcome, setOutcome] = useState<Outcome>();
+  /** The database of the last command. Under the name of another, its result or error would mislead. */
+  const [ranIn, setRanIn] = useState(database);
   const [history, remember] = useCommandHistory(door);
   const [showsHistory, setShowsHistory] = useState(false);
   const box = useRef<HTMLTextAreaElement>(null);
@@ -56,6 +58,7 @@ export function Command({
     event.preventDefault();
     if (task.isBusy || text.trim() === '') return;
     setOutcome(undefined);
+    setRanIn(database);
     task.run(async () => {
       const confirmation = write ? wipingVerbOf(door, text) : undefined;
       if (confirmation === undefined) return send();
@@ -121,8 +124,8 @@ export function Command({
           onChoose={recall}
         />
       )}
-      <Problem error={task.error} />
-      <CommandResult outcome={outcome} />
+      <Problem error={ranIn === database ? task.error : undefined} />
+      <CommandResult outcome={ranIn === database ? outcome : undefined} />
     </Card>
   );
 }
