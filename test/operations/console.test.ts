@@ -106,7 +106,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       ['RPUSH list a b', '0aEdit1bEdit'],
       ['SADD set m', 'Memberm'],
       ['ZADD zset 1.5 m', 'm1.5'],
-      ['XADD stream 1-1 f v', 'IDTimef1-1–v'],
+      ['XADD stream 1-1 f v', ')f1-1–v'],
       ['JSON.SET json $ [1.0,true]', '[ 1.0, true ]'],
     ]) {
       await ui.run(written);
@@ -232,7 +232,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     expect(await redis.hgetall('hash')).toEqual({ city: 'Turku', sää: 'two\nlines' });
     expect(await redis.get('text')).toBe('meidän');
     await ui.act('Add a key', { Key: 'työt', Type: { choice: 'stream' }, Field: 'do', Value: MARKUP });
-    await ui.shows('Value', /IDTimedo\d+-0\d{4}-[\d :.-]+<img/);
+    await ui.shows('Value', /IDTime \(\S+\)do\d+-0\d{4}-[\d :.-]+<img/);
   });
 
   test("shows a stream's groups and the search indexes", async () => {
@@ -256,12 +256,12 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.button('orders').click();
     await ui.shows(
       'Value',
-      /IDTimeitemnote\d+-02026-03-1\d [\d:]+\.119item 119gift.*\.118item 118–.*100 messages so far/,
+      /IDTime \(\S+\)itemnote\d+-02026-03-1\d [\d:]+\.119item 119gift.*\.118item 118–.*100 messages so far/,
     );
     await ui.card('Value').getByRole('button', { name: 'Load more' }).click();
     await ui.shows('Value', /item 20–[^i]*item 19gift.*item 0–120 messages/);
     await ui.button('Oldest first').click();
-    await ui.shows('Value', /IDTimeitemnote[^i]*item 0–.*item 99gift100 messages so far/);
+    await ui.shows('Value', /IDTime \(\S+\)itemnote[^i]*item 0–.*item 99gift100 messages so far/);
     await ui.button('scores').click();
     await ui.shows('Value', /1player 1191140Edit2player 118.*100 members so far/);
     await ui.card('Value').getByRole('button', { name: 'Load more' }).click();

@@ -2,6 +2,8 @@ import { expect, test } from 'vitest';
 import type { RedisValue } from '../../../src/admin/console-api.ts';
 import { replySheet } from './reply-sheet.ts';
 
+const ZONE = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+
 /** The titles and the rows, each as one text. */
 function linesOf(command: string, reply: RedisValue): string[] | undefined {
   const sheet = replySheet(command.split(' '), reply);
@@ -18,7 +20,7 @@ test.each<[string, RedisValue, string[] | undefined]>([
   ['FT.AGGREGATE i *', [1, ['city', 'Oulu', 'all', ['a', 'b']]], ['city|all', 'Oulu|a\nb']],
   ['FT.AGGREGATE i *', [2, [], []], undefined],
   ['FT.CURSOR DEL i 1', 'OK', undefined],
-  ['XRANGE s - +', [['1-1', ['f', 'a', 'f', 'b']]], ['ID|Time|f|f', '1-1||a|b']],
+  ['XRANGE s - +', [['1-1', ['f', 'a', 'f', 'b']]], [`ID|Time (${ZONE})|f|f`, '1-1||a|b']],
   ['ZRANGE z 0 -1 REV WITHSCORES', ['a', '2', 'b', '1'], ['Member|Score', 'a|2', 'b|1']],
   ['ZRANGE withscores 0 -1', ['a', 'b'], undefined],
   ['HGETALL h', ['f', 'v'], ['Field|Value', 'f|v']],

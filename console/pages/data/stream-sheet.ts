@@ -13,7 +13,7 @@ export function streamSheet(entries: readonly (readonly Cell[])[]): Sheet {
     return at_ms === undefined ? null : timestamp(Number(at_ms));
   };
   return sheetOfRecords(
-    ['ID', 'Time'],
+    ['ID', `Time (${new Intl.DateTimeFormat().resolvedOptions().timeZone})`],
     entries.map(([id = null, ...fields]) => [id, timeOf(id), ...fields]),
   );
 }
