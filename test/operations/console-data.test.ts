@@ -74,7 +74,7 @@ describe.skipIf(CHROMIUM === undefined)(`the Data page${needsChromium}`, () => {
     await ui.shows('Value', /140p11Edit.*100 members so far/);
     await redis.zremrangebyscore('board', 1, 20);
     await ui.button('Load more').click();
-    await ui.shows('Value', /Actions120p2121Edit.*1p140140Edit120 membersSave/);
+    await ui.shows('Value', /zset · 120 members.*Actions120p2121Edit.*1p140140Edit120 membersSave/);
   });
 
   test('a list that is too large for one reply is still loaded to its end', async () => {

@@ -47,9 +47,10 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
   const button = (label: string, onClick: () => void, style?: string) => (
     <WriteButton {...{ label, write, style, onClick }} />
   );
-  const reloadAll = (): void => {
-    reload();
-    setReloads(reloads + 1);
+  /** Each piece has the facts read again, so that the length agrees with the rows below it. */
+  const loaderOf = (type: RedisType): PieceLoader<Cell[]> => {
+    const load = type.loader(ask, name, order === 'reversed');
+    return (cursor, count) => load(cursor, count).finally(reload);
   };
   const shown = ({ typeName, type, life_ms, length }: Facts) => (
     <>
@@ -81,11 +82,11 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
         </div>
       </div>
       <Fragment key={`${typeName} ${order} ${reloads}`}>
-        <ReadAt onReload={reloadAll} />
+        <ReadAt onReload={() => setReloads(reloads + 1)} />
         <Content
           name={name}
           type={type}
-          load={type.loader(ask, name, order === 'reversed')}
+          load={loaderOf(type)}
           onEdit={write && type.edit ? (part) => setEdited({ type, part }) : undefined}
         />
         {typeName === 'stream' && <StreamGroups database={database} name={name} />}
