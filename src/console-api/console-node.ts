@@ -2,7 +2,7 @@
 
 import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
 import type { Lab, LabRequest } from '../admin/console-api.ts';
-import type { Checkup, NodeVitals } from '../admin/doctor/checkup.ts';
+import type { Checkup, NodeVitals, PostgresCheckup } from '../admin/doctor/checkup.ts';
 import type { DatabaseReport } from '../base/database-report.ts';
 import type { Logger } from '../base/log.ts';
 import type { Obstacle } from '../base/obstacles.ts';
@@ -22,6 +22,8 @@ export interface ConsoleNode {
   /** Changes with every new primary of PostgreSQL. */
   postgresEpoch(): number;
   checkup(): Promise<Checkup>;
+  /** What was found inside the databases may be so old. */
+  postgresCheckups(databasesAge_ms: number): Promise<readonly PostgresCheckup[]>;
   /** What a standby would meet if it took over; nothing for a primary. */
   takeoverObstacles(): Promise<readonly Obstacle[]>;
   moves(): Promise<readonly MoveStatus[]>;

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { findingsOf } from '../admin/doctor/findings.ts';
 import { silentLogger } from '../base/log.ts';
 import { TestClock } from '../base/test-clock.test-support.ts';
 import { RequestMonitor } from '../doors/common/request-monitor.ts';
@@ -43,6 +44,7 @@ function serviceWith(parts: Partial<ConsoleNode> = {}): ConsoleService {
     disk: () => null,
     status: () => largeStatus(3, 6),
     checkup: async () => ({ vitals: [] }),
+    postgresCheckups: async () => [],
     takeoverObstacles: async () => [],
     workings: () => IDLE_WORKINGS,
     moves: async () => [],
@@ -230,4 +232,25 @@ test('the shared overview hides the values of `pg set` from an ordinary user, an
   const service = serviceWith({ status: () => ({ ...largeStatus(3, 6), postgres }) } as unknown as ConsoleNode);
   expect(await service.live('', true)).not.toContain('sesame');
   expect(await service.live('', false)).toContain('sesame');
+});
+
+test('the overview finds what doctor finds, and says so when PostgreSQL has not answered', async () => {
+  const group = { availability: 'serving', primary: 1, servers: [], voters: [], overrides: [], settings: {} };
+  const status = { ...largeStatus(3, 6), postgres: group };
+  const full = { database: 0, size_bytes: 9, limit_bytes: 8, hasOwnLimit: true, isFull: true, policy: 'noeviction' };
+  const checkup = { now_ms: 0, status, vitals: [], lastSeal_ms: null, redisDatabases: [full] };
+  const blocking = [{ pid: 7, user: 'anna', database: 'shop', age_s: 9, isIdle: true, waiting: 1 }];
+  const servers = [{ node: 1, name: 'node-1', missing: [], unloaded: ['pg_cron'] }];
+  const postgres = [{ group: 1, servers, unguarded: [], isCronStopped: false, blocking, unchecked: [] }];
+  const codesOf = (findings: readonly { code: string }[]) => findings.map(({ code }) => code);
+  const shown = async (postgresCheckups: () => Promise<unknown>) => {
+    const node = { status: () => status, checkup: async () => checkup, postgresCheckups } as unknown as ConsoleNode;
+    return codesOf(JSON.parse(await serviceWith(node).live('', false)).findings);
+  };
+  const found = codesOf(findingsOf({ ...checkup, postgres } as never));
+  expect(found).toEqual(
+    expect.arrayContaining(['postgres-transaction-blocks', 'postgres-library-unloaded', 'redis-full']),
+  );
+  expect(await shown(async () => postgres)).toEqual(found);
+  expect(await shown(() => new Promise(() => undefined))).toContain('postgres-unchecked');
 });

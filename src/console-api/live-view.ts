@@ -3,9 +3,9 @@
  * node knows itself is always fresh; what others have to say is waited for only briefly.
  */
 import { createHash } from 'node:crypto';
-import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
+import { type ClusterStatus, type MoveStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
 import type { Live, NodeUsage, TabletReport } from '../admin/console-api.ts';
-import type { Checkup } from '../admin/doctor/checkup.ts';
+import type { Checkup, PostgresCheckup } from '../admin/doctor/checkup.ts';
 import { findingsOf } from '../admin/doctor/findings.ts';
 import { withHiddenSettings } from '../admin/hidden-settings.ts';
 import type { Obstacle } from '../base/obstacles.ts';
@@ -30,6 +30,8 @@ const WAIT_MS = 300;
 const SLOW_REFRESHES = 5;
 /** The survey of a standby reaches its backup target from every node, and asks every SQL database. */
 const TAKEOVER_AGE_MS = 30_000;
+/** The checkup of PostgreSQL connects to every database. */
+const DATABASES_AGE_MS = 60_000;
 
 type Rates = Pick<Live, 'usage' | 'doors' | 'missing'>;
 
@@ -54,6 +56,7 @@ export class LiveView {
   readonly #picture: SharedAnswer<Picture>;
   readonly #rates: SharedAnswer<Rates>;
   readonly #checkup: SharedAnswer<Checkup>;
+  readonly #postgres: SharedAnswer<readonly PostgresCheckup[] | undefined>;
   readonly #takeover: SharedAnswer<readonly Obstacle[]>;
   readonly #moves: SharedAnswer<readonly MoveStatus[]>;
   readonly #tablets: SharedAnswer<TabletReport>;
@@ -67,6 +70,7 @@ export class LiveView {
     this.#rates = new SharedAnswer(clock, () => this.#askForRates());
     this.#checkup = new SharedAnswer(clock, () => node.checkup());
     // A survey that fails must not take the overview with it.
+    this.#postgres = new SharedAnswer(clock, () => node.postgresCheckups(DATABASES_AGE_MS).catch(() => undefined));
     this.#takeover = new SharedAnswer(clock, () => node.takeoverObstacles().catch(() => []));
     this.#moves = new SharedAnswer(clock, () => node.moves());
     this.#tablets = new SharedAnswer(clock, () => this.#askForTablets());
@@ -94,9 +98,10 @@ export class LiveView {
   async #paint(): Promise<Picture> {
     const { cluster } = this.#node;
     const refresh_ms = this.#refresh_ms;
-    const [rates, checkup, takeover = [], moves = []] = await Promise.all([
+    const [rates, checkup, postgres, takeover = [], moves = []] = await Promise.all([
       this.#rates.within(WAIT_MS, 0.8 * refresh_ms),
       this.#checkup.within(WAIT_MS, SLOW_REFRESHES * refresh_ms),
+      this.#postgres.within(WAIT_MS, SLOW_REFRESHES * refresh_ms),
       this.#takeover.within(WAIT_MS, TAKEOVER_AGE_MS),
       this.#moves.within(WAIT_MS, SLOW_REFRESHES * refresh_ms),
     ]);
@@ -105,12 +110,11 @@ export class LiveView {
     const lastSeal_ms = health.lastSeal?.time_ms ?? null;
     const status = this.#node.status();
     const findings = findingsOf({
+      // All that `folkmoot doctor` goes by. What follows is fresher.
+      ...(checkup ?? { vitals: [], isPending: true }),
+      postgres: postgres ?? postgresGroupsOf(status).map(({ id }) => unanswered(id)),
       now_ms,
       status,
-      vitals: checkup?.vitals ?? [],
-      silent: checkup?.silent ?? [],
-      isPending: checkup === undefined,
-      waits: checkup?.waits ?? [],
       lastSeal_ms,
       backup: health,
       // The survey may be older than a promotion.
@@ -189,6 +193,10 @@ export class LiveView {
       }))
       .filter(({ requests_per_s }) => requests_per_s > 0);
   }
+}
+
+function unanswered(group: number): PostgresCheckup {
+  return { group, servers: [], unguarded: [], isCronStopped: false, unchecked: ['PostgreSQL'] };
 }
 
 export function pictureOf(

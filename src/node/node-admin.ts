@@ -32,7 +32,7 @@ import { StandbySurvey } from './standby-survey.ts';
 import { gatherCheckup } from './status/checkups.ts';
 import { clusterStatus, movesOf } from './status/cluster-status-of.ts';
 import { workingsOf } from './status/node-workings.ts';
-import { checkGroup } from './status/postgres-checkups.ts';
+import { PostgresCheckups } from './status/postgres-checkups.ts';
 import { postgresStatus } from './status/postgres-status.ts';
 import { checkLogins } from './status/setup-checkups.ts';
 import { storeAdmin } from './store-admin.ts';
@@ -46,6 +46,7 @@ export class NodeAdmin implements AdminSource {
   readonly #parts: NodeParts;
   readonly #life: Life;
   readonly #drain: NodeDrain;
+  readonly #postgresCheckups: PostgresCheckups;
   readonly plans: AdminSource['plans'];
   readonly store: StoreAdmin;
   readonly console: ConsoleService;
@@ -53,6 +54,7 @@ export class NodeAdmin implements AdminSource {
 
   constructor(parts: NodeParts, life: Life) {
     this.#parts = parts;
+    this.#postgresCheckups = new PostgresCheckups(parts.cluster.rpc, parts.clock);
     this.#life = life;
     const { options, cluster, groups, doors, redis, servers, certificates, diskUsage } = parts;
     const { logger } = options;
@@ -70,6 +72,7 @@ export class NodeAdmin implements AdminSource {
       hasStarted: () => life.hasStarted,
       postgresEpoch: () => groups.first.record?.epoch ?? 0,
       checkup: () => this.checkup(),
+      postgresCheckups: (databasesAge_ms) => this.postgresCheckups(databasesAge_ms),
       takeoverObstacles: () => this.standbyCheckup(),
       moves: () => this.moves(),
       disk: () => diskUsage.space,
@@ -125,9 +128,8 @@ export class NodeAdmin implements AdminSource {
     return { ...checkup, waits, redisDatabases: this.#parts.redis.databases() };
   }
 
-  postgresCheckups(): Promise<readonly PostgresCheckup[]> {
-    const { groups, cluster, clock } = this.#parts;
-    return Promise.all(groups.all.map((group) => checkGroup(group, cluster.rpc, clock)));
+  postgresCheckups(databasesAge_ms = 0): Promise<readonly PostgresCheckup[]> {
+    return Promise.all(this.#parts.groups.all.map((group) => this.#postgresCheckups.check(group, databasesAge_ms)));
   }
 
   standbyCheckup(): Promise<readonly Obstacle[]> {

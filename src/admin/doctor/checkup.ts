@@ -23,7 +23,7 @@ export interface Checkup {
   readonly backup?: BackupHealth;
   /** What the planner cannot do now. */
   readonly waits?: readonly WaitReport[];
-  /** Left out by the console, which asks again and again. */
+  /** One for each group. */
   readonly postgres?: readonly PostgresCheckup[];
   /** As the node that was asked knows them. */
   readonly redisDatabases?: readonly DatabaseReport[];

@@ -1,7 +1,8 @@
-/** What `folkmoot doctor` asks the PostgreSQL servers themselves. It enters every database, so nothing repeats it unasked. */
+/** What `folkmoot doctor` and the console's overview ask the PostgreSQL servers themselves. */
 import type { PostgresCheckup } from '../../admin/doctor/checkup.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Rpc } from '../../cluster/transport/rpc.ts';
+import { SharedAnswer } from '../../console-api/shared-answer.ts';
 import { askInstalledFiles } from '../../pg/extensions/installed-files.ts';
 import {
   askDatabases,
@@ -27,9 +28,33 @@ const OF_DATABASE = `${FILES_OF_DATABASE} UNION SELECT 'disabled', '' FROM pg_ev
   UNION SELECT 'ascii', '' FROM pg_database d WHERE datname = current_database() AND datctype = 'C'
     AND to_jsonb(d) ->> 'datlocale' = 'C.UTF-8' AND current_setting('server_version_num')::int < 190000`;
 
-export async function checkGroup(group: PostgresGroup, rpc: Rpc, clock: Clock): Promise<PostgresCheckup> {
+export class PostgresCheckups {
+  readonly #rpc: Rpc;
+  readonly #clock: Clock;
+  readonly #databases = new WeakMap<PostgresGroup, SharedAnswer<DatabaseAnswers>>();
+
+  constructor(rpc: Rpc, clock: Clock) {
+    this.#rpc = rpc;
+    this.#clock = clock;
+  }
+
+  /** The servers are always asked. Each database costs a connection, so its answer may be as old as `databasesAge_ms`. */
+  check(group: PostgresGroup, databasesAge_ms: number): Promise<PostgresCheckup> {
+    const databases = this.#databases.getOrInsertComputed(
+      group,
+      () => new SharedAnswer(this.#clock, () => checkDatabases(group, this.#clock)),
+    );
+    return checkGroup(group, databases.get(databasesAge_ms), this.#rpc, this.#clock);
+  }
+}
+
+async function checkGroup(
+  group: PostgresGroup,
+  databases: Promise<DatabaseAnswers>,
+  rpc: Rpc,
+  clock: Clock,
+): Promise<PostgresCheckup> {
   const { settings = {}, version = 0 } = group.record ?? {};
-  const databases = checkDatabases(group, clock);
   const { primary } = group.view();
   // A primary that does not answer is named by the other questions.
   const blocking = primary === 0 ? [] : askBlockingTransactions(askServer(group, primary, clock)).catch(() => []);
