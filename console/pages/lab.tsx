@@ -36,6 +36,10 @@ export function LabPage() {
     </button>
   );
   const self = nameOf(live, live.status.self);
+  // A node that was removed while it was down has not told `folkmoot up`.
+  const processes = lab.nodes.filter(
+    ({ name, state }) => state !== 'ended' || live.status.nodes.some((node) => node.name === name),
+  );
   const other = live.status.nodes.find(({ name, alive }) => alive && name !== self);
   return (
     <>
@@ -54,7 +58,7 @@ export function LabPage() {
         <div class="stack">
           <Card title="Processes" tools={button('add', 'Add a node')}>
             <ul class="processes">
-              {lab.nodes.map(({ name, state }) => {
+              {processes.map(({ name, state }) => {
                 const { cure, ...badge } = STATES[state];
                 const id = live.status.nodes.find((node) => node.name === name)?.id;
                 return (

@@ -2,7 +2,7 @@ import { chmod, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { LocalFolder } from './local-folder.ts';
+import { LocalFolder, localMembers } from './local-folder.ts';
 
 let base = '';
 const nothing = async (): Promise<void> => undefined;
@@ -29,6 +29,15 @@ test('a folder keeps its number of nodes', async () => {
     cure: 'Leave out --nodes, or name another folder with --data.',
   });
   await (await LocalFolder.open(path, 3, nothing)).release();
+});
+
+test('a removed node does not count, and keeps its number', async () => {
+  const folder = await LocalFolder.open(base, 3, nothing);
+  folder.setMembers({ highest: 4, removed: [2] });
+  await folder.release();
+  expect(await localMembers(base)).toEqual({ highest: 4, removed: [2] });
+  await expect(LocalFolder.open(base, 4, nothing)).rejects.toThrow('3 nodes, not 4');
+  await (await LocalFolder.open(base, 3, nothing)).release();
 });
 
 test('nothing is left behind when the check before the creation fails', async () => {

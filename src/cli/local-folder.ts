@@ -1,17 +1,18 @@
 /**
  * The folder of a local cluster (`up`): which nodes it was made for, and the lock against a second `up`.
  *
- *   DIR/cluster.json   { "format": 1, "nodes": 3 }
+ *   DIR/cluster.json   { "format": 1, "nodes": 4, "removed": [2] }: node-1 to node-4 were made, and node-2 has left
  *   DIR/process.lock   who uses it now
  *   DIR/node-1 ...     one data folder a node
  */
 
-import { existsSync } from 'node:fs';
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { existsSync, writeFileSync } from 'node:fs';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
 import { type Logger, silentLogger } from '../base/log.ts';
+import { count, listOf, optional, parseAs, recordOf, type TypeOf } from '../base/shape.ts';
 import { shellLine } from '../base/shell-line.ts';
 import { type FolderLock, lockFolder } from '../node/system/folder-lock.ts';
 import { namesIn } from '../node/system/mount-points.ts';
@@ -21,15 +22,28 @@ const MARKER = 'cluster.json';
 const FORMAT = 1;
 const NODE_FILE = 'node.json';
 
-/** How many nodes the local cluster in this folder has; undefined for any other folder. */
-export async function localNodeCount(path: string | undefined): Promise<number | undefined> {
+const marker = recordOf({ format: count, nodes: count, removed: optional(listOf(count)) });
+
+/** The numbers of a local cluster's nodes. That of a removed node is not given again, since its folder stays. */
+export interface Members {
+  readonly highest: number;
+  readonly removed: readonly number[];
+}
+
+export function countOf({ highest, removed }: Members): number {
+  return highest - removed.length;
+}
+
+/** Of the local cluster in this folder; undefined for any other folder. */
+export async function localMembers(path: string | undefined): Promise<Members | undefined> {
   if (path === undefined) return undefined;
-  return parseMarker(await readFile(join(path, MARKER), 'utf8').catch(() => ''))?.nodes;
+  const stored = parseAs(marker, await readFile(join(path, MARKER)).catch(() => Buffer.alloc(0)));
+  return stored && membersOf(stored);
 }
 
 /** For commands that take the folder of one node. Before 0.4, `start` made a node here, and that one still starts. */
 export async function refuseLocalCluster(path: string): Promise<void> {
-  if (existsSync(join(path, NODE_FILE)) || (await localNodeCount(path)) === undefined) return;
+  if (existsSync(join(path, NODE_FILE)) || (await localMembers(path)) === undefined) return;
   throw new FolkmootError(
     'FOLDER_UNUSABLE',
     `${path} holds a local cluster, not the data of one node`,
@@ -69,7 +83,7 @@ export class LocalFolder {
       await beforeCreation();
       folder.#lock ??= await lockFolder(folder.path);
       await closeToOthers(folder.path, logger, [MARKER, 'process.lock']);
-      if (!formed) await folder.setNodeCount(nodes);
+      if (!formed) folder.setMembers({ highest: nodes, removed: [] });
       return folder;
     } catch (error) {
       await folder.release();
@@ -86,8 +100,11 @@ export class LocalFolder {
     }
   }
 
-  async setNodeCount(nodes: number): Promise<void> {
-    await writeFile(join(this.path, MARKER), `${JSON.stringify({ format: FORMAT, nodes })}\n`, { mode: PRIVATE_FILE });
+  /** Synchronous, since a node may leave while another is added. */
+  setMembers({ highest, removed }: Members): void {
+    if (this.temporary) return;
+    const text = JSON.stringify({ format: FORMAT, nodes: highest, ...(removed.length > 0 && { removed }) });
+    writeFileSync(join(this.path, MARKER), `${text}\n`, { mode: PRIVATE_FILE });
   }
 
   async release(): Promise<void> {
@@ -98,11 +115,11 @@ export class LocalFolder {
   /** True when the folder holds a cluster of `nodes` nodes, false when it is empty; throws for anything else. */
   async #checkMarker(nodes: number): Promise<boolean> {
     const path = join(this.path, MARKER);
-    const text = await readFile(path, 'utf8').catch((error: unknown) => {
+    const bytes = await readFile(path).catch((error: unknown) => {
       if (errnoOf(error) === 'ENOENT') return undefined;
       throw error;
     });
-    if (text === undefined) {
+    if (bytes === undefined) {
       const others = (await namesIn(this.path)).filter((name) => name !== 'process.lock');
       if (others.length === 0) return false;
       throw new FolkmootError(
@@ -113,17 +130,18 @@ export class LocalFolder {
           : 'Set --data to a new or empty folder.',
       );
     }
-    const marker = parseMarker(text);
-    if (marker === undefined) {
+    const stored = parseAs(marker, bytes);
+    if (stored === undefined) {
       throw new FolkmootError('DATA_DAMAGED', `${path} is damaged`, `Restore it: {"format":${FORMAT},"nodes":N}.`);
     }
-    if (marker.format > FORMAT) {
+    if (stored.format > FORMAT) {
       throw new FolkmootError('FOLDER_TOO_NEW', `${this.path} was written by a newer Folkmoot`, 'Use that version.');
     }
-    if (marker.nodes !== nodes) {
+    const held = countOf(membersOf(stored));
+    if (held !== nodes) {
       throw new FolkmootError(
         'FOLDER_NODE_COUNT',
-        `${this.path} holds a cluster of ${marker.nodes} nodes, not ${nodes}`,
+        `${this.path} holds a cluster of ${held} nodes, not ${nodes}`,
         'Leave out --nodes, or name another folder with --data.',
       );
     }
@@ -131,15 +149,8 @@ export class LocalFolder {
   }
 }
 
-function parseMarker(text: string): { format: number; nodes: number } | undefined {
-  try {
-    const { format, nodes } = JSON.parse(text) as { format?: unknown; nodes?: unknown };
-    return Number.isSafeInteger(format) && Number.isSafeInteger(nodes)
-      ? { format: Number(format), nodes: Number(nodes) }
-      : undefined;
-  } catch {
-    return undefined;
-  }
+function membersOf({ nodes, removed = [] }: TypeOf<typeof marker>): Members {
+  return { highest: nodes, removed };
 }
 
 async function exists(path: string): Promise<boolean> {

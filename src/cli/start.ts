@@ -119,6 +119,7 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   const backup = await scheduledBackup(options, log);
   const node = new NodeLife(fittedToMemory(asked, memoryLimit_bytes(), context.given), machine);
   if (machine !== undefined) serveSupervisor(node, machine, log);
+  void node.whenRemoved().then(() => report({ type: 'removed' }));
   if (backup !== undefined) node.admin.console.fullBackups.offer(backup);
   if (options.supervised && isLoopback(options.listen)) followLabOrders(node);
   const follower = new ScheduledFollower(node, options, log);

@@ -1,7 +1,6 @@
 /** `folkmoot up`: a local cluster in the foreground, one process a node. */
 import { readFile } from 'node:fs/promises';
 import type { ChildNode } from '../node/launch/child-node.ts';
-import { startAll } from '../node/launch/local-nodes.ts';
 import { createLogger, type RootLogger } from '../node/logger.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { listenForStop, type StopSignals } from './stop-signals.ts';
@@ -11,7 +10,7 @@ import { LocalCluster } from './up/local-cluster.ts';
 export const upCommand: Command = {
   name: 'up',
   summary: 'run a local cluster until Ctrl-C, or for one program',
-  details: `Runs a cluster on this machine until Ctrl-C or SIGTERM. Each node is a process, and node N listens on 127.0.0.N. Where only 127.0.0.1 exists, as on macOS, each further node uses ports that are 100 higher. The command prints a line that begins with "ready" when all ports accept clients, or with --json one line of JSON. With --data the data is kept, and the next "up" on that folder starts the same nodes again.
+  details: `Runs a cluster on this machine until Ctrl-C or SIGTERM. Each node is a process, and node N listens on 127.0.0.N. Where only 127.0.0.1 exists, as on macOS, each further node uses ports that are 100 higher. The command prints a line that begins with "ready" when all ports accept clients, or with --json one line of JSON. With --data the data is kept, and the next "up" on that folder starts the same nodes again, except those that were removed from the cluster.
 
   folkmoot up --data=./cluster
   redis-cli -c -h 127.0.0.1 -p 6379
@@ -43,7 +42,7 @@ async function runUp(context: CommandContext): Promise<number> {
   try {
     const { temporary, path } = cluster.folder;
     if (temporary) logger.info({ folder: path }, 'temporary data folder, removed at the end; see --data');
-    await Promise.race([startAll(cluster.nodes), stop.first]);
+    await Promise.race([cluster.start(), stop.first]);
     if (!stop.asked) {
       const running = await cluster.describe();
       const lines = options.json ? [addressesAsJson(running)] : announcement(running, process.stdout.isTTY === true);
@@ -72,9 +71,11 @@ async function serve(
   });
   const watch = async (node: ChildNode): Promise<void> => {
     const { code, signal } = await node.exited();
+    cluster.forgetRemoved();
     if (stop.asked) return;
     const left = nodes.filter((other) => other.running).length;
-    const how = signal === null ? `with exit code ${code}` : `by ${signal}`;
+    const cause = signal === null ? `with exit code ${code}` : `by ${signal}`;
+    const how = node.wasRemoved ? 'since it was removed' : cause;
     logger.warn({ left }, `${node.name} ended ${how}; ${left} of ${nodes.length} nodes are left`);
     if (left === 0) allEnded();
   };

@@ -18,7 +18,6 @@ export function serveSupervisor(node: NodeLife, { link, place }: MachineProcess,
     metrics: () => node.admin.metricsText(),
     members: () => (isLeaving(node) ? [] : node.status().nodes.map(({ id }) => id)),
   };
-  void node.whenRemoved().then(() => link.tell({ type: 'removed' }));
   if (place.number > place.wanted) void leave(node, logger);
 }
 

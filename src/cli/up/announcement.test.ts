@@ -3,7 +3,12 @@ import { NO_PORTS } from '../../base/ports.ts';
 import { announcement } from './announcement.ts';
 
 const ports = { ...NO_PORTS, redis: 6_379, cql: 9_042, admin: 7_070 };
-const CLUSTER = { addresses: [{ host: '127.0.0.1', ports }], hasUsers: true, authority: null, account: null };
+const CLUSTER = {
+  addresses: [{ name: 'node-1', host: '127.0.0.1', ports }],
+  hasUsers: true,
+  authority: null,
+  account: null,
+};
 
 test('a script gets the ready line first; a person gets the same lines after a command for each open door', () => {
   const piped = announcement(CLUSTER, false);

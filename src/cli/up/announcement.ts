@@ -7,7 +7,7 @@ import { readyLine } from '../ready-line.ts';
 import { variablesOf } from './environment.ts';
 
 export interface RunningCluster {
-  readonly addresses: readonly NodeAddress[];
+  readonly addresses: readonly (NodeAddress & { readonly name: string })[];
   readonly hasUsers: boolean;
   /** The path of ca.crt; null without TLS. */
   readonly authority: string | null;
@@ -31,8 +31,8 @@ export function announcement(cluster: RunningCluster, isTerminal: boolean): stri
 /** One line. `urls` and `environment` lead to the first node. */
 export function addressesAsJson({ addresses, authority }: RunningCluster): string {
   const ca = authority ?? undefined;
-  const nodes = addresses.map((address, index) => {
-    return { name: `node-${index + 1}`, host: address.host, ports: address.ports, urls: urlsOf(address, ca) };
+  const nodes = addresses.map((address) => {
+    return { name: address.name, host: address.host, ports: address.ports, urls: urlsOf(address, ca) };
   });
   const urls = urlsOf(addresses[0] as NodeAddress, ca);
   return JSON.stringify({ urls, ca: authority, nodes, environment: variablesOf(urls, ca) });

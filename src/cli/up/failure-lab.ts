@@ -24,7 +24,7 @@ const NO_LOAD: LabLoad = {
 };
 
 export interface FailureLabOptions {
-  /** Nodes that are added are appended. */
+  /** Nodes that are added are appended; those that are removed disappear. */
   readonly nodes: ChildNode[];
   readonly logger: Logger;
   /** The certificate that clients trust; null without TLS. */

@@ -13,11 +13,11 @@ import {
   withPorts,
 } from '../../node/launch/addresses.ts';
 import type { ChildNode } from '../../node/launch/child-node.ts';
-import { killAll, localNodes } from '../../node/launch/local-nodes.ts';
+import { killAll, localNodes, startAll } from '../../node/launch/local-nodes.ts';
 import { machineResources, processesFor } from '../../node/machine/process-count.ts';
 import { portsFrom } from '../../node/options.ts';
 import type { CommandContext } from '../command.ts';
-import { LocalFolder, localNodeCount } from '../local-folder.ts';
+import { countOf, LocalFolder, localMembers, type Members } from '../local-folder.ts';
 import type { RunningCluster } from './announcement.ts';
 
 /** Free addresses are chosen for so many, since the console can add nodes. */
@@ -27,11 +27,14 @@ const FREE_NODES_MAX = 16;
 export type Use = 'terminal' | 'program';
 
 export class LocalCluster {
+  /** Without those that the cluster has removed. */
   readonly nodes: ChildNode[];
   readonly folder: LocalFolder;
   readonly #context: CommandContext;
   readonly #use: Use;
   readonly #addressesOf: (count: number) => Promise<NodeAddress[]>;
+  readonly #numbers = new Map<ChildNode, number>();
+  #members: Members;
 
   /** Starts nothing. `say` is told when there will be no SQL. */
   static async open(
@@ -40,15 +43,17 @@ export class LocalCluster {
     logger: Logger,
     say: (line: string) => void,
   ): Promise<LocalCluster> {
-    const stored = given.given.has('nodes') ? undefined : await localNodeCount(given.options.data);
-    const count = stored ?? given.options.nodes;
+    const stored = await localMembers(given.options.data);
+    const count = stored === undefined || given.given.has('nodes') ? given.options.nodes : countOf(stored);
+    const members = stored ?? { highest: count, removed: [] };
     const processes = given.options.processes || processesFor(machineResources(given.options['memory-bytes']), count);
     const options = { ...(await withPostgres(given.options, say)), nodes: count, processes };
     const context = { ...given, options };
     const addressesOf = await addressPlan(context, use === 'program' || options['free-ports']);
-    const addresses = await addressesOf(count);
-    const folder = await LocalFolder.open(options.data, count, () => checkAddresses(addresses), logger);
-    const cluster = new LocalCluster(context, use, folder, addressesOf);
+    const addresses = await addressesOf(members.highest);
+    const used = addresses.filter((_, index) => !members.removed.includes(index + 1));
+    const folder = await LocalFolder.open(options.data, count, () => checkAddresses(used), logger);
+    const cluster = new LocalCluster(context, use, folder, addressesOf, members);
     try {
       cluster.nodes.push(...(await cluster.#nodesAt(addresses, 0)));
       return cluster;
@@ -63,7 +68,9 @@ export class LocalCluster {
     use: Use,
     folder: LocalFolder,
     addressesOf: (count: number) => Promise<NodeAddress[]>,
+    members: Members,
   ) {
+    this.#members = members;
     this.nodes = [];
     this.folder = folder;
     this.#context = context;
@@ -83,19 +90,41 @@ export class LocalCluster {
   async describe(): Promise<RunningCluster> {
     const { options } = this.#context;
     return {
-      addresses: this.nodes.map(({ options: { host, ports } }) => ({ host, ports })),
+      addresses: this.nodes.map(({ options: { name, host, ports } }) => ({ name, host, ports })),
       hasUsers: options.auth !== 'off',
       authority: this.authority ?? null,
-      account: await postgresAccount(options, this.folder),
+      account: await postgresAccount(options, this.nodes[0] as ChildNode),
     };
+  }
+
+  /** Resolves when all nodes serve. One that was removed while it was down learns that only now. */
+  async start(): Promise<void> {
+    await startAll(this.nodes, ({ wasRemoved }) => wasRemoved);
+    this.forgetRemoved();
+  }
+
+  /** Nodes that have ended because the cluster has removed them are not started again, also not by the next `up`. */
+  forgetRemoved(): void {
+    for (const [node, number] of this.#numbers) {
+      if (!node.wasRemoved || node.running) continue;
+      this.#numbers.delete(node);
+      this.nodes.splice(this.nodes.indexOf(node), 1);
+      this.#setMembers({ removed: [...this.#members.removed, number] });
+    }
+  }
+
+  #setMembers(change: Partial<Members>): void {
+    this.#members = { ...this.#members, ...change };
+    this.folder.setMembers(this.#members);
   }
 
   /** A node that joins the others; from now on the folder is for one more. */
   async nextNode(): Promise<ChildNode> {
-    const addresses = await this.#addressesOf(this.nodes.length + 1);
+    const { highest } = this.#members;
+    const addresses = await this.#addressesOf(highest + 1);
     await checkAddresses(addresses.slice(-1));
-    const [node] = await this.#nodesAt(addresses, this.nodes.length);
-    await this.folder.setNodeCount(addresses.length);
+    const [node] = await this.#nodesAt(addresses, highest);
+    this.#setMembers({ highest: highest + 1 });
     return node as ChildNode;
   }
 
@@ -125,7 +154,11 @@ export class LocalCluster {
     // After Ctrl-C, a program still needs the cluster to clean up.
     const isDetached = this.#use === 'program';
     const options = { addresses, folder: this.folder.path, flags, certificates, isDetached };
-    return localNodes({ ...options, log: 'inherit' }).slice(first);
+    const numbered = localNodes({ ...options, log: 'inherit' })
+      .map((node, index) => ({ node, number: index + 1 }))
+      .filter(({ number }) => number > first && !this.#members.removed.includes(number));
+    for (const { node, number } of numbered) this.#numbers.set(node, number);
+    return numbered.map(({ node }) => node);
   }
 }
 
@@ -148,10 +181,10 @@ async function addressPlan(
 }
 
 /** The user that the nodes have chosen for PostgreSQL; null unless it is another one than theirs. */
-async function postgresAccount(options: OptionValues, folder: LocalFolder): Promise<string | null> {
+async function postgresAccount(options: OptionValues, node: ChildNode): Promise<string | null> {
   if (options.postgres === 'off' || process.getuid?.() !== 0) return null;
   const { defaultAccount } = await import('../../pg/server/system-user.ts');
-  return options['postgres-user'] ?? defaultAccount(join(folder.path, 'node-1', 'postgres', 'data'));
+  return options['postgres-user'] ?? defaultAccount(join(node.options.dataFolder, 'postgres', 'data'));
 }
 
 /** `auto` decided for all nodes, and said. */

@@ -2,7 +2,6 @@
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { ChildNode } from '../../node/launch/child-node.ts';
-import { startAll } from '../../node/launch/local-nodes.ts';
 import { localAdmin } from '../../testing/cluster-node.ts';
 import type { Entrance } from '../../testing/snapshot/door-data.ts';
 import { Snapshots } from '../../testing/snapshot/snapshots.ts';
@@ -24,7 +23,7 @@ export async function runWithProgram(context: CommandContext, logger: Logger): P
   for (let attempt = 1; ; attempt += 1) {
     const cluster = await LocalCluster.open(context, 'program', logger, context.warn);
     try {
-      const signal = await Promise.race([program.interrupted, startAll(cluster.nodes)]);
+      const signal = await Promise.race([program.interrupted, cluster.start()]);
       return signal === undefined ? await run(program, cluster, context, logger) : exitCodeOf(signal);
     } catch (error) {
       if (!(error instanceof FolkmootError) || error.code !== 'PORT_TAKEN' || attempt === ATTEMPTS) throw error;
@@ -52,6 +51,7 @@ async function run(
   for (const crash of nodes.flatMap(({ crashes }) => crashes)) logger.warn({}, crash);
   // Killing the nodes would be faster, but their PostgreSQL servers would outlive this command for a moment.
   await Promise.race([cluster.stop(), program.interrupted]);
+  cluster.forgetRemoved();
   return code;
 }
 

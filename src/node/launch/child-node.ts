@@ -54,6 +54,7 @@ export class ChildNode {
   #processes: ReadonlyMap<number, number | undefined> = new Map();
   #paused = false;
   #ending = false;
+  #wasRemoved = false;
   readonly #crashes: string[] = [];
   readonly #log: string[] = [];
 
@@ -85,6 +86,11 @@ export class ChildNode {
 
   get paused(): boolean {
     return this.#paused;
+  }
+
+  /** Its last process has learnt that the cluster has removed it, so it cannot be started on that folder again. */
+  get wasRemoved(): boolean {
+    return this.#wasRemoved;
   }
 
   /** How its process ended when nobody had ended it, in words, with the end of its log. */
@@ -125,9 +131,12 @@ export class ChildNode {
     );
     this.#paused = false;
     this.#ending = false;
+    this.#wasRemoved = false;
     this.#processes = new Map();
     child.on('message', (message) => {
       if (!isChildReport(message)) return;
+      if (message.type === 'removed' || (message.type === 'failed' && message.code === 'NODE_REMOVED'))
+        this.#wasRemoved = true;
       if (message.type === 'process-failed') this.#crashes.push(`${name}: ${message.text}\n${this.logTail()}`);
       if (message.type !== 'processes') return;
       const isHere = message.self === child.pid;

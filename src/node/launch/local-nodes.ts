@@ -44,12 +44,16 @@ export function localNodes(options: LocalNodesOptions): ChildNode[] {
 
 /**
  * Starts the nodes; resolves when every door of all of them serves. When one fails the others are killed and the
- * promise rejects with its error.
+ * promise rejects with its error, unless it `isExcused`.
  */
-export async function startAll(nodes: readonly ChildNode[]): Promise<void> {
+export async function startAll(nodes: readonly ChildNode[], isExcused = (_node: ChildNode) => false): Promise<void> {
   for (const node of nodes) node.spawn();
   try {
-    await Promise.all(nodes.map((node) => node.ready()));
+    await Promise.all(
+      nodes.map((node) =>
+        node.ready().catch((error: unknown) => (isExcused(node) ? undefined : Promise.reject(error))),
+      ),
+    );
   } catch (error) {
     await killAll(nodes);
     throw error;

@@ -18,6 +18,8 @@ export type ChildReport =
   | { readonly type: 'listening' }
   | { readonly type: 'ready'; readonly line: string }
   | ({ readonly type: 'failed' } & ReportedError)
+  /** The cluster has taken it off its list. It ends next. */
+  | { readonly type: 'removed' }
   /** From a machine's supervisor, whenever one of its processes has started or ended. `self` is its own id. */
   | { readonly type: 'processes'; readonly self: number; readonly pids: readonly ProcessId[] }
   /** From a machine's supervisor: a process has failed, and is started again. One that was killed has not failed. */
@@ -35,7 +37,9 @@ export type ParentOrder =
 
 export function isChildReport(message: unknown): message is ChildReport {
   if (typeof message !== 'object' || message === null || !('type' in message)) return false;
-  return ['listening', 'ready', 'failed', 'processes', 'process-failed', 'lab-request'].includes(String(message.type));
+  return ['listening', 'ready', 'failed', 'removed', 'processes', 'process-failed', 'lab-request'].includes(
+    String(message.type),
+  );
 }
 
 /** Tells the parent, when there is one; resolves when it has left this process. */

@@ -54,6 +54,4 @@ export type ProcessReport =
   | { readonly type: 'connection-taken'; readonly serial: number }
   | { readonly type: 'answer'; readonly id: number; readonly answer: Answers[Topic] }
   | { readonly type: 'ask-siblings'; readonly id: number; readonly topic: Topic }
-  | { readonly type: 'ping' }
-  /** The cluster has taken the process off its list. It ends next. */
-  | { readonly type: 'removed' };
+  | { readonly type: 'ping' };

@@ -246,6 +246,9 @@ export class Supervisor {
       case 'ready':
         if (from.number === 1) this.#readyLine = report.line;
         return;
+      case 'removed':
+        if (from.number === 1) this.#options.report(report);
+        return;
       case 'lab-request':
         this.#options.report(report);
         return;

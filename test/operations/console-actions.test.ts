@@ -1,0 +1,74 @@
+/** What the console's actions do and tell, on small clusters of `folkmoot up`. */
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Browser } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { ConsolePage, launchBrowser, needsChromium, SLOW } from '../support/browser.ts';
+import { killCommands, portFlags, RunningCommand } from '../support/command.ts';
+import { freePorts } from '../support/ports.ts';
+import { CHROMIUM } from '../support/probes.ts';
+
+describe.skipIf(CHROMIUM === undefined)(`the actions of the console${needsChromium}`, () => {
+  let browser: Browser;
+  let folder: string;
+  let ports: Awaited<ReturnType<typeof freePorts>>;
+  let ui: ConsolePage;
+
+  beforeAll(async () => {
+    browser = await launchBrowser();
+    folder = await mkdtemp(join(tmpdir(), 'folkmoot-console-'));
+    ports = await freePorts();
+  });
+  afterEach(async () => {
+    await ui.page.close();
+    await killCommands();
+    expect(ui.problems).toEqual([]);
+  });
+  afterAll(async () => {
+    await browser.close();
+    await rm(folder, { recursive: true, force: true });
+  });
+
+  async function up(...flags: string[]): Promise<{ command: RunningCommand; url: string }> {
+    const command = new RunningCommand(['up', '--tablets=2', ...portFlags(ports), ...flags]);
+    await command.printed(/^console /m);
+    return { command, url: /^console (\S+)/m.exec(command.stdout)?.[1] ?? '' };
+  }
+
+  async function stop(command: RunningCommand): Promise<void> {
+    command.signal('SIGTERM');
+    expect(await command.ended).toMatchObject({ code: 0 });
+  }
+
+  const processes = (): Promise<string[]> => ui.card('Processes').locator('strong').allTextContents();
+
+  test('a cluster starts again without the node that was removed', async () => {
+    const flags = ['--postgres=off', '--auth=off', `--data=${join(folder, 'removal')}`];
+    const first = await up('--nodes=1', ...flags);
+    ui = await ConsolePage.open(browser, `${first.url}#/try`);
+    await ui.button('Add a node').click();
+    await ui.shows('Processes', 'node-2 Running');
+    expect(await processes()).toEqual(['node-1', 'node-2']);
+    await ui.goTo('Manage');
+    await ui.act('Remove: node-2', { 'to confirm': 'node-2' });
+    await first.command.printed(/node-2 ended/);
+    await ui.goTo('Try a failure');
+    await expect.poll(processes, SLOW).toEqual(['node-1']);
+    await stop(first.command);
+
+    const second = await up('--nodes=1', ...flags);
+    await stop(second.command);
+
+    // As when the node was down during its removal, or release 0.6 ran then.
+    const marker = join(folder, 'removal', 'cluster.json');
+    await writeFile(marker, '{"format":1,"nodes":2}');
+    const third = await up(...flags);
+    expect(third.command.stdout).toMatch(/^ready 1 node /m);
+    expect(JSON.parse(await readFile(marker, 'utf8')).removed).toEqual([2]);
+    await ui.page.reload();
+    await ui.button('Add a node').click();
+    await ui.shows('Processes', 'node-3 Running');
+    await stop(third.command);
+  });
+});
