@@ -28,9 +28,12 @@ export function LabPage() {
     <button
       type="button"
       class={style}
-      disabled={!mayChange}
+      disabled={!mayChange || task.isBusy}
       aria-label={node && `${label}: ${node}`}
-      onClick={() => task.run(() => post('console/lab', { do: action, node }).then(reload))}
+      onClick={({ detail: clicks }) => {
+        // The answer can come between the two halves of a double click, and put "Start" where "Kill" was.
+        if (clicks <= 1) task.run(() => post('console/lab', { do: action, node }).then(reload));
+      }}
     >
       {label}
     </button>

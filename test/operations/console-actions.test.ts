@@ -43,11 +43,11 @@ describe.skipIf(CHROMIUM === undefined)(`the actions of the console${needsChromi
 
   const processes = (): Promise<string[]> => ui.card('Processes').locator('strong').allTextContents();
 
-  test('a cluster starts again without the node that was removed', async () => {
+  test('a double click adds one node, and the cluster starts again after its removal', async () => {
     const flags = ['--postgres=off', '--auth=off', `--data=${join(folder, 'removal')}`];
     const first = await up('--nodes=1', ...flags);
     ui = await ConsolePage.open(browser, `${first.url}#/try`);
-    await ui.button('Add a node').click();
+    await ui.button('Add a node').dblclick({ delay: 100 });
     await ui.shows('Processes', 'node-2 Running');
     expect(await processes()).toEqual(['node-1', 'node-2']);
     await ui.goTo('Manage');
