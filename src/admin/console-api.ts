@@ -134,7 +134,7 @@ export interface HistoryPoint {
   readonly workings?: WorkingsPoint | undefined;
 }
 
-/** The store, its read cache, connections and replication in one step. Rates and connections are sums over the nodes. */
+/** The store, its read cache, connections and replication in one step. Rates and mean connections are sums over the nodes. */
 export interface WorkingsPoint {
   /** Of sorted files, not of tablets. */
   readonly merges_per_s: number;

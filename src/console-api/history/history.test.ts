@@ -144,7 +144,25 @@ describe('points', () => {
     const steps = new Steps(0, 120_000, 120_000);
     steps.add(withPeaksOf([peak], working(0, 60_000, { merges: 6, sqlLag_bytes: 0, connections: clients(1) })));
     steps.add(working(60_000, 60_000, { merges: 1 }));
-    expect(steps.samples[0]?.workings).toMatchObject({ merges: 7, sqlLag_bytes: 900, connections: clients(40) });
+    expect(steps.samples[0]?.workings).toMatchObject({
+      merges: 7,
+      sqlLag_bytes: 900,
+      connections: clients(expect.closeTo(3.75)),
+    });
+  });
+
+  test.each([
+    ['stay up', [0, 1, 2]],
+    ['run only while they have the clients', undefined],
+  ])('clients that move between nodes which %s count once', (_how, minutes) => {
+    const ofNodes = [0, 1, 2].flatMap((node) => {
+      const steps = new Steps(0, 180_000, 180_000);
+      for (const minute of minutes ?? [node])
+        steps.add(working(60_000 * minute, 60_000, { connections: clients(minute === node ? 50 : 0) }));
+      return steps.samples;
+    });
+    const witness = working(0, 180_000, { connections: clients(0) });
+    expect(pointsOf(named([...ofNodes, witness]))[0]?.workings?.connections.redis).toBe(50);
   });
 
   test('a store that was opened again gives no negative count', () => {

@@ -38,9 +38,16 @@ export function sampleBetween(before: FullReading, after: FullReading, end_ms: n
   };
 }
 
-/** `whole` with the highest levels of its `parts`, whose counts it has already. */
+/** `whole` with the highest levels and the mean connections of its `parts`, whose counts it has already. */
 export function withPeaksOf(parts: readonly Sample[], whole: Sample): Sample {
-  return { ...whole, workings: parts.reduce((peaks, part) => joinWorkings(peaks, part.workings, 0), whole.workings) };
+  let { workings } = whole;
+  // The levels of `whole` are those at its end, and stand for the time that no part covers.
+  let joined_ms = Math.max(0, whole.span_ms - parts.reduce((sum, { span_ms }) => sum + span_ms, 0));
+  for (const part of parts) {
+    joined_ms += part.span_ms;
+    workings = joinWorkings(workings, part.workings, 0, part.span_ms / joined_ms);
+  }
+  return { ...whole, workings };
 }
 
 /** One node's samples, cut at the multiples of `step_ms`. `span_ms` of a step is the part of it that was recorded. */
@@ -69,14 +76,15 @@ export class Steps {
       const overlap_ms = Math.min(end_ms, at_ms + step_ms) - Math.max(start_ms, at_ms);
       const share = overlap_ms / added.span_ms;
       const step = this.#steps.get(at_ms);
+      const span_ms = (step?.span_ms ?? 0) + overlap_ms;
       this.#steps.set(at_ms, {
         at_ms,
-        span_ms: (step?.span_ms ?? 0) + overlap_ms,
+        span_ms,
         cpu_ms: (step?.cpu_ms ?? 0) + share * added.cpu_ms,
         memory_bytes: Math.max(step?.memory_bytes ?? 0, added.memory_bytes),
         diskFree_bytes: least([step?.diskFree_bytes ?? null, added.diskFree_bytes]),
         doors: combine(step?.doors ?? [], added.doors, share),
-        workings: joinWorkings(step?.workings, added.workings, share),
+        workings: joinWorkings(step?.workings, added.workings, share, overlap_ms / span_ms),
       });
     }
   }

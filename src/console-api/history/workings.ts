@@ -7,7 +7,10 @@ import { finite, optional, orNull, recordOf, type TypeOf } from '../../base/shap
 import type { NodeWorkings } from '../console-node.ts';
 import { rounded } from '../readings.ts';
 
-/** Counts are those of a span of time. Levels are the highest that were seen in it, so that a week still shows a short peak. */
+/**
+ * Counts are those of a span of time. Levels are the highest that were seen in it, so that a week still shows a short peak.
+ * Connections are its mean: they are added up over the nodes, whose peaks may be the same clients at different moments.
+ */
 export const workings = recordOf({
   merges: finite,
   coldReads: finite,
@@ -36,26 +39,32 @@ export function workingsBetween(
   };
 }
 
-/** One node's, over more time: `base` and that share of `added`. */
+/** One node's, over more time: `base`, and that `share` of the counts of `added`, which stands for `weight` of the joined time. */
 export function joinWorkings(
   base: Workings | undefined,
   added: Workings | undefined,
   share: number,
+  weight: number,
 ): Workings | undefined {
   if (added === undefined) return base;
   return {
     ...counts((name) => (base?.[name] ?? 0) + share * added[name]),
     ...levels((name) => highest(base?.[name], added[name]) ?? null),
-    connections: byDoor((door) => highest(base?.connections[door], added.connections[door])),
+    connections: byDoor((door) => {
+      const [before, now] = [(base ?? added).connections[door], added.connections[door]];
+      return (before ?? now) === undefined ? undefined : (1 - weight) * (before ?? 0) + weight * (now ?? 0);
+    }),
   };
 }
 
 /** Of one step of all nodes. Undefined if none of them has recorded it. */
 export function workingsPointOf(
-  steps: readonly { readonly node: string; readonly workings?: Workings | undefined }[],
+  steps: readonly { readonly node: string; readonly span_ms: number; readonly workings?: Workings | undefined }[],
   span_ms: number,
 ): WorkingsPoint | undefined {
-  const told = steps.flatMap(({ node, workings }) => (workings === undefined ? [] : [{ ...workings, node }]));
+  const told = steps.flatMap(({ workings, ...step }) =>
+    workings === undefined ? [] : [{ ...workings, node: step.node, share: step.span_ms / span_ms }],
+  );
   if (told.length === 0) return undefined;
   const rates = counts((name) => rounded((1_000 * told.reduce((sum, each) => sum + each[name], 0)) / span_ms));
   const tops = levels((name) => told.reduce((top, each) => ((each[name] ?? -1) > (top[name] ?? -1) ? each : top)));
@@ -68,8 +77,9 @@ export function workingsPointOf(
     ...levels((name) => tops[name][name]),
     nodes: levels((name) => tops[name].node),
     connections: byDoor((door) => {
-      const open = told.flatMap(({ connections }) => connections[door] ?? []);
-      return open.length === 0 ? undefined : open.reduce((sum, count) => sum + count);
+      // A node that ran for half of the step had its clients for half of it.
+      const open = told.flatMap(({ connections: { [door]: mean }, share }) => (mean === undefined ? [] : share * mean));
+      return open.length === 0 ? undefined : Math.round(10 * open.reduce((sum, count) => sum + count)) / 10;
     }),
     untold: steps.filter(({ workings }) => workings === undefined).map(({ node }) => node),
   };
