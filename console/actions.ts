@@ -247,11 +247,12 @@ export function setPostgres(initialName = '', initialValue = '', group = 1): Act
     button: {
       verb: 'Change',
       async run({ name, value }) {
-        const { afterRestart } = await post<{ afterRestart: string[] }>('postgres/set', {
+        const { afterRestart, isChanged } = await post<{ afterRestart: string[]; isChanged: boolean }>('postgres/set', {
           name,
           value: value || null,
           group,
         });
+        if (!isChanged) return `Nothing was changed: ${name} is not among the settings that were changed here.`;
         return afterRestart.length === 0
           ? `${name} is changed.`
           : `${afterRestart.join(', ')} will change when you run folkmoot pg restart.`;
@@ -337,7 +338,15 @@ export function changeMembership(name: string, roles: readonly string[]): Action
       { name: 'role', label: 'Role', choices: roles.map((role) => [role, role]) },
     ],
     command: (values) => commandLine('user', values['do'] ?? '', values['role'] ?? '', name),
-    button: posting('Change', 'users', (values) => ({ ...values, name }), `The roles of ${name} are changed.`),
+    button: {
+      verb: 'Change',
+      async run(values) {
+        const { isChanged } = await post<{ isChanged: boolean }>('users', { ...values, name });
+        if (isChanged) return `The roles of ${name} are changed.`;
+        const state = values['do'] === 'grant' ? 'already has' : 'was not granted';
+        return `Nothing was changed: ${name} ${state} the role ${values['role']}.`;
+      },
+    },
   };
 }
 

@@ -93,6 +93,7 @@ const source: AdminSource = {
   users: () => [],
   changeUser: async (change) => {
     calls.push(`${change.do} ${change.name}`);
+    return true;
   },
   backupRequest: async (_name, message) => message,
   postgresSessions: async () => [],

@@ -117,7 +117,8 @@ export interface AdminSource {
   backupRequest(name: string, message: Buffer): Promise<Buffer>;
   users(): readonly UserRow[];
   /** Resolves when every live node knows of it. */
-  changeUser(change: UserChange): Promise<void>;
+  /** False: a membership was already as asked. */
+  changeUser(change: UserChange): Promise<boolean>;
   /** A row for each role, database and port of this node's gateway to PostgreSQL. */
   postgresPools(): readonly object[];
   /** The clients of all gateways. */

@@ -5,7 +5,7 @@ import { listOf, text } from '../base/shape.ts';
 import { zoneOrderOf } from '../cluster/metadata/zone-order.ts';
 import type { AdminSource, FirstAccess, SqlGroupAdmin } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
-import type { ClusterStatus } from './cluster-status.ts';
+import { type ClusterStatus, postgresGroupsOf } from './cluster-status.ts';
 import { CONSOLE_ROUTES } from './console-routes.ts';
 import { checklistOf } from './doctor/checklist.ts';
 import { findingsOf } from './doctor/findings.ts';
@@ -361,7 +361,10 @@ export const ROUTES: readonly Route[] = [
       if (typeof name !== 'string' || (typeof value !== 'string' && value !== null)) {
         throw new FolkmootError('BAD_REQUEST', '"name" or "value" is missing', 'Send {"name": ..., "value": ...}.');
       }
-      return json(200, { name, value, afterRestart: await groupIn(source, body).set(name, value) });
+      const group = groupIn(source, body);
+      const { settings = {} } = postgresGroupsOf(source.status()).find(({ id }) => id === (body['group'] ?? 1)) ?? {};
+      const isChanged = value !== null || Object.keys(settings).some((set) => set.toLowerCase() === name.toLowerCase());
+      return json(200, { name, value, isChanged, afterRestart: await group.set(name, value) });
     },
   },
   {

@@ -22,8 +22,7 @@ export const USER_ROUTES: readonly Route[] = [
     summary:
       '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`, or with `"password"`; or with `"certificate": true` for neither; also `passwd`, `overlap` (a second `"password"` beside the present one), `end-overlap`, `remove`, `grant` and `revoke` (`"role"`), `networks` (`"networks"`, a list), `doors` (`"doors"`: `all`, `redis`, `cql` or `postgres`), and `needs` (`"proof"`, `"certificateName"`).',
     answer: async (source, request) => {
-      await source.changeUser(await changeIn(request, source));
-      return reply({});
+      return reply({ isChanged: await source.changeUser(await changeIn(request, source)) });
     },
   },
 ];

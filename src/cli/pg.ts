@@ -173,12 +173,18 @@ async function reset(client: AdminClient, [name = '']: readonly string[], contex
 }
 
 async function change(client: AdminClient, name: string, value: string | null, { options, print }: CommandContext) {
-  const { afterRestart } = (await client.call('POST', '/api/postgres/set', { name, value, group: options.group })) as {
+  const { afterRestart, isChanged } = (await client.call('POST', '/api/postgres/set', {
+    name,
+    value,
+    group: options.group,
+  })) as {
     afterRestart: readonly string[];
+    isChanged?: boolean;
   };
   const needsRestart = afterRestart.some((each) => each.toLowerCase() === name.toLowerCase());
   const remark = needsRestart ? '; it takes effect when you run "folkmoot pg restart"' : '';
-  print(`${name} ${value === null ? 'is reset' : `= ${value}`}${remark}`);
+  if (isChanged === false) print(`nothing was changed: "folkmoot pg set" has not set ${name}`);
+  else print(`${name} ${value === null ? 'is reset' : `= ${value}`}${remark}`);
   return ExitCode.ok;
 }
 

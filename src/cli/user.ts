@@ -188,8 +188,9 @@ async function changeMembership(
   [role = '', name = '']: readonly string[],
   { print }: CommandContext,
 ): Promise<void> {
-  await change(client, { do: action, name, role });
-  print(`${name} is ${action === 'grant' ? 'a' : 'no'} member of ${role}`);
+  const isChanged = await change(client, { do: action, name, role });
+  if (isChanged) print(`${name} is ${action === 'grant' ? 'a' : 'no'} member of ${role}`);
+  else print(`nothing was changed: ${name} ${action === 'grant' ? 'already has' : 'was not granted'} the role ${role}`);
 }
 
 /** What leaves this process is not the password. */
@@ -197,6 +198,8 @@ async function newVerifier(name: string, salting?: Salting): Promise<string> {
   return verifierText(await makeVerifier(await readNewPassword(name), salting));
 }
 
-async function change(client: AdminClient, request: UserChange & { certificate?: boolean }): Promise<void> {
-  await client.call('POST', '/api/users', request);
+/** False if it was so already, which a node of 0.6 does not tell. */
+async function change(client: AdminClient, request: UserChange & { certificate?: boolean }): Promise<boolean> {
+  const { isChanged = true } = (await client.call('POST', '/api/users', request)) as { isChanged?: boolean };
+  return isChanged;
 }

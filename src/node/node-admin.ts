@@ -236,10 +236,10 @@ export class NodeAdmin implements AdminSource {
     return listUsers(this.#parts.cluster.access);
   }
 
-  async changeUser(change: UserChange): Promise<void> {
+  async changeUser(change: UserChange): Promise<boolean> {
     const { cluster, certificates } = this.#parts;
     if (setsRule(change)) checkRuleCanHold(change, cluster, certificates);
-    await changeUser(cluster.access, change);
+    return await changeUser(cluster.access, change);
   }
 
   postgresPools(): readonly object[] {

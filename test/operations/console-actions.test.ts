@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { ConsolePage, launchBrowser, needsChromium, SLOW } from '../support/browser.ts';
 import { killCommands, portFlags, RunningCommand } from '../support/command.ts';
 import { freePorts } from '../support/ports.ts';
-import { CHROMIUM } from '../support/probes.ts';
+import { CHROMIUM, nodesFindPostgres } from '../support/probes.ts';
 
 describe.skipIf(CHROMIUM === undefined)(`the actions of the console${needsChromium}`, () => {
   let browser: Browser;
@@ -70,5 +70,22 @@ describe.skipIf(CHROMIUM === undefined)(`the actions of the console${needsChromi
     await ui.button('Add a node').click();
     await ui.shows('Processes', 'node-3 Running');
     await stop(third.command);
+  });
+
+  test.runIf(nodesFindPostgres)('what has changed nothing is not told as a change', async () => {
+    const { command, url } = await up('--nodes=1', '--postgres=on');
+    ui = await ConsolePage.open(browser, `${url}#/manage`);
+    const outcomeOf = async (...asked: Parameters<ConsolePage['submit']>) => {
+      await ui.submit(...asked);
+      const outcome = await ui.page.getByRole('dialog').locator('.notice').textContent();
+      await ui.button('Close').click();
+      return outcome;
+    };
+    await ui.act('Add a user', { Name: 'anna', 'New password': 'first' });
+    expect(await outcomeOf('Roles: anna', { Change: { choice: 'revoke' } })).toMatch(/^Nothing was changed/);
+    expect(await outcomeOf('Change a setting', { Setting: 'no_such' })).toMatch(/^Nothing was changed/);
+    await ui.act('Change a setting', { Setting: 'work_mem', Value: '9MB' });
+    expect(await outcomeOf('Change a setting', { Setting: 'Work_Mem' })).toBe('Work_Mem is changed.');
+    await stop(command);
   });
 });

@@ -42,3 +42,12 @@ test('what cannot be is refused', async () => {
   for (const change of refused) await expect(changeUser(access, change)).rejects.toThrow(/"|verifier/);
   expect(listUsers(access)).toHaveLength(2);
 });
+
+test('a membership that is already as asked is told as no change', async () => {
+  const verifier = verifierText(await makeVerifier('one'));
+  for (const name of ['anna', 'staff']) await changeUser(access, { do: 'add', name, verifier, superuser: false });
+  const told: boolean[] = [];
+  for (const action of ['revoke', 'grant', 'grant', 'revoke'] as const)
+    told.push(await changeUser(access, { do: action, name: 'anna', role: 'staff' }));
+  expect(told).toEqual([false, true, false, true]);
+});

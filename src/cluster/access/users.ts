@@ -66,9 +66,16 @@ export function saltingIn(users: readonly UserRow[], name: string): Salting | un
   return users.find((user) => user.name === name)?.salting;
 }
 
-/** Resolves when every live node knows of it. Rejects with what cannot be. */
-export function changeUser(access: AccessControl, change: UserChange): Promise<void> {
-  return access.change((roles) => editOf(change, access)(roles));
+/** Resolves when every live node knows of it; with false if it was so already. Rejects with what cannot be. */
+export async function changeUser(access: AccessControl, change: UserChange): Promise<boolean> {
+  let isChanged = false;
+  await access.change((roles) => {
+    const edits = editOf(change, access)(roles);
+    // An edit is made again after a conflict, or after a lost answer, when its first try may have been recorded.
+    isChanged ||= edits.length > 0;
+    return edits;
+  });
+  return isChanged;
 }
 
 /** Whether it makes a user need a certificate. */
