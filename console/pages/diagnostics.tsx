@@ -30,6 +30,7 @@ import { textOf } from '../redis-text.ts';
 import { type SlowGroup, slowGroups } from './slow-groups.ts';
 
 const HOT_MAX = 8;
+const PIDS_MAX = 3;
 const STATEMENT_CHARS = 160;
 /** Nodes count keys for so long after they were asked. */
 const SAMPLING_MS = 10_000;
@@ -135,6 +136,20 @@ function limitText({ limit_bytes, hasOwnLimit, isFull }: Causes['redisDatabases'
   return `${size(limit_bytes)}${hasOwnLimit ? '' : ', shared'}${isFull ? ', full' : ''}`;
 }
 
+function locksText({ node, backendPid, waitsFor = [] }: SqlTransaction, all: readonly SqlTransaction[]): string {
+  const blocked = all.filter((other) => other.node === node && other.waitsFor?.includes(backendPid));
+  const parts = [
+    waitsFor.length > 0 && `waits for ${pidsText(waitsFor)}`,
+    blocked.length > 0 && `blocks ${pidsText(blocked.map((other) => other.backendPid))}`,
+  ];
+  return parts.filter(Boolean).join('; ') || NOTHING;
+}
+
+function pidsText(pids: readonly number[]): string {
+  const more = pids.length - PIDS_MAX;
+  return `pid ${pids.slice(0, PIDS_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
 function Details({ causes }: { readonly causes: Causes }) {
   const { slow, transactions, clients, redisDatabases, missing, missingPostgres } = causes;
   const isPartial = missing.length + missingPostgres.length > 0;
@@ -166,6 +181,11 @@ function Details({ causes }: { readonly causes: Causes }) {
             numberColumn('Open for', ({ age_ms }) => age_ms, duration),
             textColumn('State', ({ state }) => state),
             ['Last statement', ({ statement }) => <LongText text={statement} first={STATEMENT_CHARS} />, 'code'],
+            textColumn('Locks', (row) => locksText(row, transactions)),
+            textColumn(
+              'Client',
+              ({ client, application }) => [application, client].filter(Boolean).join(', ') || NOTHING,
+            ),
             textColumn('User', ({ user }) => user),
             textColumn('Database', ({ database }) => database),
             textColumn('Server', ({ node, backendPid }) => `${node}, pid ${backendPid}`),

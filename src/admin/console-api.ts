@@ -203,6 +203,11 @@ export interface SqlTransaction {
   readonly age_ms: number;
   readonly statement: string;
   readonly startedAt_us?: number | undefined;
+  /** Its address; left out if it has not come through a gateway that has answered. */
+  readonly client?: string | undefined;
+  readonly application?: string | undefined;
+  /** The pids on the same server that hold a lock which it needs, or are ahead of it in the queue. */
+  readonly waitsFor?: readonly number[] | undefined;
 }
 
 export interface TransactionId extends Pick<SqlTransaction, 'node' | 'backendPid'> {

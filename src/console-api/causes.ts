@@ -44,8 +44,12 @@ const ownCauses = recordOf({
       age_ms: finite,
       statement: text,
       startedAt_us: optional(count),
+      application: optional(text),
+      waitsFor: optional(listOf(count)),
     }),
   ),
+  /** PostgreSQL sees only the gateway, which knows for whom a backend works. */
+  backends: optional(listOf(recordOf({ node: count, pid: count, client: text }))),
   isPostgresMissing: flag,
 });
 const CAUSES = { name: 'console.causes', argument: recordOf({}), result: ownCauses };
@@ -56,7 +60,8 @@ const ROWS_MAX = 50;
 const LIBRARY_CHARS_MAX = 100;
 
 const LONG_TRANSACTIONS = `SELECT pid, usename, datname, state, extract(epoch FROM clock_timestamp() - xact_start) * 1000, query,
-    ${STARTED_AT_US}
+    ${STARTED_AT_US}, application_name,
+    CASE WHEN wait_event_type = 'Lock' THEN pg_catalog.array_to_string(pg_catalog.pg_blocking_pids(pid), ' ') END
   FROM pg_catalog.pg_stat_activity
   WHERE backend_type = 'client backend' AND xact_start < clock_timestamp() - interval '1 second'
   ORDER BY xact_start LIMIT ${ROWS_MAX}`;
@@ -86,16 +91,23 @@ export function serveCauses(node: ConsoleNode): void {
       slow: doors.flatMap(({ door, slow }) => slow.map((entry) => ({ origin: undefined, ...entry, door }))),
       clients: grouped(clients),
       redisDatabases: node.redisDatabases(),
+      backends: doors
+        .flatMap(({ clients }) => clients)
+        .flatMap(({ backend, address }) => (backend ? { ...backend, client: address } : [])),
       isPostgresMissing: rows === undefined,
-      transactions: (rows ?? []).map(([pid, user, database, state, age_ms, statement, startedAt_us]) => ({
-        backendPid: Number(pid),
-        user: user ?? '',
-        database: database ?? '',
-        state: state ?? '',
-        age_ms: Number(age_ms),
-        startedAt_us: Number(startedAt_us),
-        statement: withoutPasswords(statement ?? ''),
-      })),
+      transactions: (rows ?? []).map(
+        ([pid, user, database, state, age_ms, statement, startedAt_us, application, holders]) => ({
+          backendPid: Number(pid),
+          user: user ?? '',
+          database: database ?? '',
+          state: state ?? '',
+          age_ms: Number(age_ms),
+          startedAt_us: Number(startedAt_us),
+          application: application ?? '',
+          waitsFor: holders ? [...new Set(holders.split(' ').map(Number))] : [],
+          statement: withoutPasswords(statement ?? ''),
+        }),
+      ),
     };
   });
 }
@@ -108,8 +120,10 @@ export async function gatherCauses({ cluster }: ConsoleNode): Promise<Causes> {
     keys.set(id, { ...hot, requests_per_s: rounded(hot.requests_per_s + (keys.get(id)?.requests_per_s ?? 0)) });
   }
   const slow = answers.flatMap(({ name, result }) => result.slow.map((entry) => ({ ...entry, node: name })));
-  const transactions = answers.flatMap(({ name, result }) =>
-    result.transactions.map((row) => ({ ...row, node: name })),
+  const backends = answers.flatMap(({ result }) => result.backends ?? []);
+  const clients = new Map(backends.map(({ node, pid, client }) => [`${node} ${pid}`, client]));
+  const transactions = answers.flatMap(({ node, name, result }) =>
+    result.transactions.map((row) => ({ ...row, node: name, client: clients.get(`${node} ${row.backendPid}`) })),
   );
   return {
     hotKeys: top([...keys.values()], ({ requests_per_s }) => requests_per_s),

@@ -2,8 +2,9 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import pg from 'pg';
 import type { Browser } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ConsolePage, launchBrowser, needsChromium, SLOW } from '../support/browser.ts';
 import { killCommands, portFlags, RunningCommand } from '../support/command.ts';
 import { freePorts } from '../support/ports.ts';
@@ -88,4 +89,34 @@ describe.skipIf(CHROMIUM === undefined)(`the actions of the console${needsChromi
     expect(await outcomeOf('Change a setting', { Setting: 'Work_Mem' })).toBe('Work_Mem is changed.');
     await stop(command);
   });
+
+  test.runIf(nodesFindPostgres)(
+    'a blocking transaction is a warning, has a client, and its end is no failure',
+    async () => {
+      const { command, url } = await up('--nodes=1', '--postgres=on');
+      const begin = async (application_name: string) => {
+        const login = { user: 'postgres', password: 'postgres', application_name };
+        const client = new pg.Client({ host: new URL(url).hostname, port: ports.postgres, ...login });
+        client.on('error', () => undefined);
+        onTestFinished(() => client.end());
+        await client.connect();
+        await client.query('BEGIN');
+        return { client, pid: (await client.query('SELECT pg_backend_pid() AS pid')).rows[0].pid };
+      };
+      const [holder, waiter] = [await begin('billing'), await begin('reports')];
+      await holder.client.query('SELECT pg_advisory_xact_lock(1)');
+      const waited = waiter.client.query('SELECT pg_advisory_xact_lock(1)').catch(({ code }) => code);
+      ui = await ConsolePage.open(browser, url);
+      await ui.shows('Health', /Warnings.*The transaction of postgres .* is idle/);
+      await ui.goTo('Diagnostics');
+      await ui.shows('Long SQL transactions', `blocks pid ${waiter.pid}billing, 127.0.0.1`);
+      await ui.shows('Long SQL transactions', `waits for pid ${holder.pid}reports, 127.0.0.1`);
+      await ui.expectAccessible();
+      for (const { pid } of [waiter, holder]) await ui.act(`End: pid ${pid}`, { 'to confirm': 'end' });
+      expect(await waited).toBe('57P01');
+      const metrics = await (await fetch(`${url}metrics`)).text();
+      expect(/door="postgres",class="unavailable".* (\d+)/.exec(metrics)?.[1]).toBe('0');
+      await stop(command);
+    },
+  );
 });

@@ -8,6 +8,12 @@ export interface DoorTraffic {
   readonly monitor: RequestMonitor;
 }
 
+/** A process of the PostgreSQL server on a node. */
+export interface Backend {
+  readonly node: number;
+  readonly pid: number;
+}
+
 export interface DoorClient {
   /** The same object for as long as the client is connected. */
   readonly connection: object;
@@ -17,6 +23,8 @@ export interface DoorClient {
   /** As the client has named itself; empty when it has not. */
   readonly library: string;
   readonly user: string;
+  /** The one that serves an SQL client now. */
+  readonly backend?: Backend | undefined;
 }
 
 export interface SlowEntry {

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
-import type { DoorActivity, DoorTraffic, LaneClient, RequestCost } from './door-activity.ts';
+import type { Backend, DoorActivity, DoorTraffic, LaneClient, RequestCost } from './door-activity.ts';
 
 /** `starting`: the ports are open, but clients are turned away until the node has caught up with the cluster. */
 export type DoorState = 'closed' | 'starting' | 'serving' | 'draining';
@@ -28,6 +28,8 @@ export interface Door {
   activity(): DoorActivity;
   /** The clients that have these lanes now (`SlowEntry.origin`). It walks all connections, too. */
   clientsOfLanes?(lanes: ReadonlySet<number>): readonly LaneClient[];
+  /** An operator ends the transaction on that backend next, so its error is no failure of the cluster. */
+  expectEnd?(backend: Backend): void;
   /** Left out by the SQL door, whose statements PostgreSQL counts. */
   costs?(): readonly RequestCost[];
   /** Takes the server's end of `localSockets`, as if it had come to the port. Only while the door is `serving`. */

@@ -14,7 +14,7 @@ import type { Router } from '../../cluster/view.ts';
 import { MANAGED_SETTINGS, SHARED_SETTINGS } from '../../postgres-rules/settings.ts';
 import type { ClientMemory } from '../common/client-memory.ts';
 import type { Door, DoorState } from '../common/door.ts';
-import type { DoorActivity, DoorTraffic } from '../common/door-activity.ts';
+import type { Backend, DoorActivity, DoorTraffic } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { SlowStatements } from '../common/slow-statements.ts';
 import { ClientPause } from './client-pause.ts';
@@ -221,9 +221,17 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   activity(): DoorActivity {
     const clients = [...this.#sessions.values()].map((connection) => {
       const { address, settings, pool, requestCount: requests } = connection;
-      return { connection, address, library: settings.get('application_name') ?? '', user: pool.user, requests };
+      const library = settings.get('application_name') ?? '';
+      return { connection, address, library, user: pool.user, requests, backend: connection.backend };
     });
     return { clients, slow: this.slow.recent, hotKeys: [] };
+  }
+
+  expectEnd({ node, pid }: Backend): void {
+    for (const session of this.#sessions.values()) {
+      const { backend } = session;
+      if (backend?.node === node && backend.pid === pid) session.isEndExpected = true;
+    }
   }
 
   connect(socket: Socket): void {

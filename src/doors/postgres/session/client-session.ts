@@ -15,6 +15,7 @@
 import type { Socket } from 'node:net';
 import { linkOf } from '../../../base/link/links.ts';
 import type { Login } from '../../../cluster/access/login-rules.ts';
+import type { Backend } from '../../common/door-activity.ts';
 import {
   cancelled,
   connectionEnded,
@@ -109,6 +110,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   /** The client has gone, with a goodbye or with nothing left to run. As in PostgreSQL, what it has sent before is still run. */
   #isLeaving = false;
   wasKeptReadOnly = false;
+  isEndExpected = false;
 
   constructor(host: SessionContext, { socket, pool, ...start }: SessionStart) {
     this.#host = host;
@@ -153,6 +155,11 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   get connection(): ServerConnection | null {
     return this.#connection;
+  }
+
+  get backend(): Backend | undefined {
+    const connection = this.#connection;
+    return connection === null ? undefined : { node: connection.node, pid: connection.processId };
   }
 
   get lastConnection(): ServerConnection | null {
@@ -411,6 +418,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   transactionEnded(connection: ServerConnection): void {
     const { statistics } = this.#host;
     statistics.transactions += 1;
+    this.isEndExpected = false;
     if (this.pool.kind === 'read') statistics.standbyTransactions += 1;
     this.#replay.end();
     this.machine.transactionEnded();

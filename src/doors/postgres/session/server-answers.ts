@@ -50,6 +50,8 @@ export interface AnsweredSession {
   readonly statements: StatementNames;
   readonly commands: CommandTracker;
   readonly reader: SettingsReader;
+  /** An operator is about to end its transaction. */
+  readonly isEndExpected: boolean;
   /** The last ReadyForQuery that is owed is passed next. */
   requestsEnd(): void;
   /** Nothing is owed and no transaction is open. */
@@ -259,7 +261,9 @@ export class ServerAnswers {
     const isLast = fieldOf(chunk, start, end, 'V') !== 'ERROR';
     const failure =
       isLast && sqlState === IDLE_TRANSACTION ? idleTransaction(words) : this.#failureFor(sqlState, words);
-    this.#host.statistics.monitor.failed(errorClassOf(failure?.code ?? sqlState));
+    // PostgreSQL has the same words for pg_terminate_backend and for its own shutdown.
+    const isAskedFor = isLast && this.#session.isEndExpected;
+    this.#host.statistics.monitor.failed(isAskedFor ? 'client' : errorClassOf(failure?.code ?? sqlState));
     notices.noteError();
     listening.noteError();
     reader.changes.noteError();
