@@ -228,7 +228,8 @@ function UserName({ user }: { readonly user: UserRow }) {
   ];
   return (
     <p class="user">
-      <strong>{name}</strong> <span class="muted">{facts.filter(Boolean).join(', ')}</span>
+      <strong>{name === name.trim() ? name : JSON.stringify(name)}</strong>{' '}
+      <span class="muted">{facts.filter(Boolean).join(', ')}</span>
     </p>
   );
 }

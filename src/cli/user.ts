@@ -5,6 +5,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { networkText, parseNetwork } from '../base/networks.ts';
 import { shellLine } from '../base/shell-line.ts';
 import { DOORS } from '../cluster/access/role.ts';
+import { checkNewUserName } from '../cluster/access/role-names.ts';
 import { makeVerifier, type Salting, verifierText } from '../cluster/access/scram.ts';
 import { PROOFS, saltingIn, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { throughNode } from './admin-host.ts';
@@ -105,6 +106,8 @@ async function add(
     );
   }
   const certificate = kinds.includes('certificate');
+  // Before the password is asked for.
+  checkNewUserName(name, !certificate);
   const verifier = certificate ? null : await newVerifier(name);
   await change(client, { do: 'add', name, verifier, superuser: kinds.includes('superuser'), certificate });
   print(`${name} may log in at every door${certificate ? ', with its certificate' : ''}`);

@@ -3,6 +3,7 @@ import { silentLogger } from '../../base/log.ts';
 import { RealClock } from '../../node/system/real-clock.ts';
 import { MemoryCatalog } from '../catalog/memory-catalog.test-support.ts';
 import { AccessControl } from './access-control.ts';
+import { newRole } from './role.ts';
 import { makeVerifier, verifierText } from './scram.ts';
 import { changeUser, listUsers } from './users.ts';
 
@@ -51,3 +52,17 @@ test('a membership that is already as asked is told as no change', async () => {
     told.push(await changeUser(access, { do: action, name: 'anna', role: 'staff' }));
   expect(told).toEqual([false, true, false, true]);
 });
+
+test.each(['pg_x', 'public', 'none', 'ä'.repeat(32), 'a:b', 'anna ', 'a\nb'])(
+  'no user is added as %j, but one that exists keeps working',
+  async (name) => {
+    const verifier = verifierText(await makeVerifier('one'));
+    await expect(changeUser(access, { do: 'add', name, verifier, superuser: false })).rejects.toThrow(
+      'cannot be named',
+    );
+    await access.change(() => [{ name, before: null, after: newRole(name, { login: true }) }]);
+    await changeUser(access, { do: 'passwd', name, verifier });
+    expect(await access.authenticate(name, 'one', { address: 'here' })).toMatchObject({ name });
+    await changeUser(access, { do: 'remove', name });
+  },
+);

@@ -7,6 +7,7 @@ import { byCertificateName } from './login-rules.ts';
 import { saltingOf, withOverlap, withoutOverlap } from './overlap.ts';
 import { hashesOf, withPasswords } from './password-hashes.ts';
 import { type DoorName, newRole, type Role } from './role.ts';
+import { checkNewUserName } from './role-names.ts';
 import { parseVerifier, type Salting } from './scram.ts';
 
 export const PROOFS = ['password', 'certificate', 'both'] as const;
@@ -94,10 +95,10 @@ function editOf(change: UserChange, access: AccessControl): RoleEdit {
     case 'add':
       return (roles) => {
         const { name, superuser } = change;
-        if (name === '') throw new FolkmootError('BAD_REQUEST', 'a user without a name', 'Give a name.');
         if (roles.has(name)) {
           throw new FolkmootError('BAD_REQUEST', `there is a role "${name}" already`, 'See folkmoot user list.');
         }
+        checkNewUserName(name, change.verifier !== null);
         const role = newRole(name, { login: true, superuser });
         const after =
           change.verifier === null

@@ -8,10 +8,11 @@
  */
 
 import type { Role } from '../../../cluster/access/role.ts';
+import { isSqlRoleName } from '../../../cluster/access/role-names.ts';
 import { parseLsn } from '../pool/causal-reads.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import type { Line } from '../pool/questions.ts';
-import { isPossible, type RoleState, stateOf, superusersOf } from './role-state.ts';
+import { type RoleState, stateOf, superusersOf } from './role-state.ts';
 import { grantsAny, type Query, type Right, readRoles } from './role-statements.ts';
 
 type Roles = ReadonlyMap<string, Role>;
@@ -155,7 +156,7 @@ export class Revocations {
 function rightsOf(roles: Roles): Map<string, Right> {
   const superusers = superusersOf(roles);
   const rights = [...roles.values()]
-    .filter(({ name }) => isPossible(name))
+    .filter(({ name }) => isSqlRoleName(name))
     .flatMap((role) => rightsIn(role.name, stateOf(role, superusers.has(role.name))));
   return new Map(rights.map((right) => [keyOf(right), right]));
 }

@@ -6,13 +6,14 @@
  * role of the cluster knows which one of PostgreSQL it is (`Role.postgres`), so a role that was dropped is told from one that is not there
  * yet, and a new one from an old one of the same name.
  */
+
 import type { AccessExchange } from '../../../cluster/access/access-records.ts';
 import { isMd5Hash } from '../../../cluster/access/md5-password.ts';
 import type { Role } from '../../../cluster/access/role.ts';
+import { isSqlRoleName } from '../../../cluster/access/role-names.ts';
 import {
   agreedOn,
   type FoundRole,
-  isPossible,
   isSame,
   newRoleOf,
   OWN_ROLE,
@@ -87,7 +88,7 @@ export function planRoles(
   return {
     exchanges: exchangesFor(roles, next),
     removed,
-    created: [...next.values()].filter(({ name }) => isPossible(name) && !names.has(name)),
+    created: [...next.values()].filter(({ name }) => isSqlRoleName(name) && !names.has(name)),
     altered: altered
       .map(({ found: each, role }) => ({ found: each, wanted: wantedOf(role, superusers, staying) }))
       .filter(({ found: { state, agreed }, wanted }) => {

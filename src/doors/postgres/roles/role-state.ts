@@ -1,8 +1,10 @@
 /** What a role is in the cluster and in PostgreSQL alike. All else is one side's own: what it may do with tables, with keys, with keyspaces. */
+
 import { createHash } from 'node:crypto';
 import { isMd5Hash, MD5_PREFIX } from '../../../cluster/access/md5-password.ts';
 import { withPasswords } from '../../../cluster/access/password-hashes.ts';
 import { newRole, type Role } from '../../../cluster/access/role.ts';
+import { isSqlRoleName } from '../../../cluster/access/role-names.ts';
 import { md5Verifier, parseVerifier, verifierText } from '../../../cluster/access/scram.ts';
 
 export interface RoleState {
@@ -43,14 +45,6 @@ const NEW: AgreedState = {
 
 /** The superuser that every PostgreSQL of the cluster has, and by which the nodes themselves log in. */
 export const OWN_ROLE = 'postgres';
-/** Longer names are cut by PostgreSQL, and two of them may become one. */
-const NAME_BYTES_MAX = 63;
-
-/** Other names are PostgreSQL's own, or cannot be there. */
-export function isPossible(name: string): boolean {
-  if (name === 'public' || name === 'none' || name.startsWith('pg_')) return false;
-  return name !== '' && !name.includes('\0') && Buffer.byteLength(name) <= NAME_BYTES_MAX;
-}
 
 /** What the role has to be in PostgreSQL. `isSuperuser`: as `superusersOf` says. */
 export function stateOf(role: Role, isSuperuser: boolean): RoleState {
@@ -62,7 +56,7 @@ export function stateOf(role: Role, isSuperuser: boolean): RoleState {
     password: newest === undefined ? '' : verifierText(newest),
     validUntil_ms: role.validUntil_ms ?? null,
     sessions_max: role.sessions_max ?? null,
-    memberOf: role.memberOf.filter(isPossible).sort(),
+    memberOf: role.memberOf.filter(isSqlRoleName).sort(),
   };
 }
 

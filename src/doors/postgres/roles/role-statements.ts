@@ -2,11 +2,13 @@
  * Roles of PostgreSQL, read and changed with SQL. What was agreed on a role (role-plan.ts) is a setting of it in the database template0, into
  * which nobody can log in: so it is written in the same transaction as a change, is gone with the role, is in no dump, and no session has it.
  */
+
 import type { Role } from '../../../cluster/access/role.ts';
+import { isSqlRoleName } from '../../../cluster/access/role-names.ts';
 import { HIDDEN_VALUE } from '../pool/hidden-value.ts';
 import type { Rows } from '../pool/server-connection.ts';
 import type { FoundRoles, RolePlan } from './role-plan.ts';
-import { type AgreedState, agreedOn, type FoundRole, isPossible, type RoleState, stateOf } from './role-state.ts';
+import { type AgreedState, agreedOn, type FoundRole, type RoleState, stateOf } from './role-state.ts';
 
 /** Rejects with PostgreSQL's words. `hidden`: what `HIDDEN_VALUE` stands for. */
 export type Query = (sql: string, hidden?: string) => Promise<Rows>;
@@ -47,7 +49,7 @@ export async function readRoles(query: Query, cluster: string): Promise<FoundRol
 
 function foundRole(row: readonly (string | null)[], cluster: string): FoundRole {
   const [oid, name, login, superuser, password, validUntil, limit, groups, agreed, isOfEarlier] = row;
-  const memberOf = (JSON.parse(groups ?? '[]') as string[]).filter(isPossible).sort();
+  const memberOf = (JSON.parse(groups ?? '[]') as string[]).filter(isSqlRoleName).sort();
   return {
     oid: oid ?? '',
     name: name ?? '',
