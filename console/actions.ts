@@ -4,7 +4,7 @@ import type { NodeStatus, TabletStatus } from '../src/admin/cluster-status.ts';
 import type { SqlTransaction } from '../src/admin/console-api.ts';
 import { formatAddress } from '../src/base/network.ts';
 import type { ReshapeProgress } from '../src/cluster/reshape/reshaper.ts';
-import { ApiError, post } from './api.ts';
+import { ApiError, logOut, post } from './api.ts';
 import { commandLine, counted } from './format.ts';
 
 const RESHAPE_MS = 60_000;
@@ -307,18 +307,20 @@ export const addUser: Action = {
   ),
 };
 
-export function changePassword(name: string): Action {
+export function changePassword(name: string, isOwn: boolean): Action {
   return {
     title: `Change the password of ${name}`,
     effect: 'The old one stops working at every door, and the user is logged out of all consoles.',
     fields: [PASSWORD],
     command: () => commandLine('user', 'passwd', name),
-    button: posting(
-      'Change',
-      'users',
-      ({ password }) => ({ do: 'passwd', name, password }),
-      `${name} has another password.`,
-    ),
+    button: {
+      verb: 'Change',
+      async run({ password }) {
+        await post('users', { do: 'passwd', name, password });
+        if (isOwn) logOut('Your password is changed. Log in with the new one.');
+        return `${name} has another password.`;
+      },
+    },
   };
 }
 

@@ -24,7 +24,7 @@ export function asApiError(error: unknown): ApiError {
     : new ApiError('INTERNAL', error instanceof Error ? error.message : String(error));
 }
 
-/** Has the event `change` when somebody has logged in or out, or their session has ended. */
+/** Has the event `change` when somebody has logged in or out, or their session has ended. Its `detail` is what to tell them. */
 export const sessionEvents = new EventTarget();
 
 export function get<Reply>(path: string): Promise<Reply> {
@@ -40,13 +40,13 @@ export async function logIn(name: string, password: string): Promise<void> {
   const { token } = await send<{ token: string }>('login', { method: 'POST' }, `Basic ${basic}`);
   sessionStorage.clear();
   sessionStorage.setItem(TOKEN, token);
-  sessionEvents.dispatchEvent(new Event('change'));
+  sessionEvents.dispatchEvent(new CustomEvent('change', { detail: '' }));
 }
 
 /** With the token goes all else that the tab has kept for its user, such as their commands. */
-export function logOut(): void {
+export function logOut(why = ''): void {
   sessionStorage.clear();
-  sessionEvents.dispatchEvent(new Event('change'));
+  sessionEvents.dispatchEvent(new CustomEvent('change', { detail: why }));
 }
 
 async function send<Reply>(path: string, request: RequestInit, basic?: string): Promise<Reply> {
@@ -68,7 +68,8 @@ async function send<Reply>(path: string, request: RequestInit, basic?: string): 
   if (response.ok) return reply as Reply;
   const { code = 'INTERNAL', cause = `HTTP status ${response.status}`, cure } = reply.error ?? {};
   if (code !== 'UNAUTHORIZED') throw new ApiError(code, cause, cure);
-  if (basic === undefined && token !== null && token === sessionStorage.getItem(TOKEN)) logOut();
+  if (basic === undefined && token !== null && token === sessionStorage.getItem(TOKEN))
+    logOut('Your log-in has ended, because it has expired or your user or password was changed. Log in again.');
   // The node's cure is for the command line.
   throw new ApiError(code, cause);
 }

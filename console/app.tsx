@@ -23,6 +23,8 @@ import { Menu } from './parts/menu.tsx';
 import { ThemeButton } from './parts/theme-button.tsx';
 
 const RECENT_MAX = 90;
+/** A user can become a superuser, or stop being one, while the page is open. */
+const SESSION_REFRESHES = 3;
 
 interface Page {
   readonly path: string;
@@ -44,18 +46,24 @@ const PAGES: readonly Page[] = [
 const LAB: Page = { path: 'try', title: 'Try a failure', View: LabPage };
 
 export function App() {
-  const [logins, setLogins] = useState(0);
-  useLayoutEffect(() => sessionEvents.addEventListener('change', () => setLogins((before) => before + 1)), []);
+  const [{ logins, farewell }, setState] = useState({ logins: 0, farewell: '' });
+  useLayoutEffect(() => {
+    sessionEvents.addEventListener('change', (event) =>
+      setState((before) => ({ logins: before.logins + 1, farewell: (event as CustomEvent<string>).detail })),
+    );
+  }, []);
   // Nothing that one user has loaded is left for the next.
-  return <Console key={logins} />;
+  return <Console key={logins} farewell={farewell} />;
 }
 
 function useLive() {
   const last = useRef<Pick<Cluster, 'live' | 'recent' | 'session'> | undefined>(undefined);
+  const refreshes = useRef(0);
   const load = async () => {
+    const isDue = ++refreshes.current % SESSION_REFRESHES === 0;
     const before = last.current;
     // Whether there are users is decided when the cluster is formed.
-    const session = before?.live.tablets.length ? before.session : await get<Session>('console/session');
+    const session = before?.live.tablets.length && !isDue ? before.session : await get<Session>('console/session');
     const news = await get<Live>(`console/live?tablets=${before?.live.tabletsVersion ?? ''}`);
     const live: WholeLive = { ...news, tablets: news.tablets ?? before?.live.tablets ?? [] };
     const earlier = before?.recent.filter(({ now_ms }) => now_ms < live.now_ms) ?? [];
@@ -69,7 +77,8 @@ function useLive() {
   return useLoaded('live', load, last.current?.live.refresh_ms ?? 1_000);
 }
 
-function Console() {
+/** `farewell` says why the last log-in has ended, unless its user has logged out. */
+function Console({ farewell }: { readonly farewell: string }) {
   const { value, error } = useLive();
   const [path = ''] = useRoute();
   const [action, setAction] = useState<Action>();
@@ -80,6 +89,11 @@ function Console() {
   useLayoutEffect(() => {
     document.title = [health?.tone !== 'good' && health?.text, page.title, 'Folkmoot'].filter(Boolean).join(' · ');
   });
+  const notice = farewell !== '' && (
+    <p class="notice warning" role="status">
+      {farewell}
+    </p>
+  );
 
   if (error?.code === 'UNAUTHORIZED' || value === undefined || health === undefined) {
     return (
@@ -87,6 +101,7 @@ function Console() {
         <h1 class="brand">
           <img src="console/icon.svg" alt="" /> Folkmoot
         </h1>
+        {notice}
         <div class="card">
           {error?.code === 'UNAUTHORIZED' ? <LoginForm /> : error ? <Problem error={error} /> : <Loading />}
         </div>
@@ -109,7 +124,7 @@ function Console() {
           </span>
           <ThemeButton />
           {session.user !== '' && (
-            <button type="button" class="account" onClick={logOut}>
+            <button type="button" class="account" onClick={() => logOut()}>
               Log out <span>{session.user}</span>
             </button>
           )}
@@ -122,6 +137,7 @@ function Console() {
       </header>
       <main>
         <h1 class="unseen">{page.title}</h1>
+        {notice}
         {error && (
           <div class="notice bad" role="alert">
             <strong>
@@ -139,7 +155,7 @@ function Console() {
               ))}
           </div>
         )}
-        <Guarded key={page.path} View={page.View} />
+        <Guarded key={`${page.path} ${mayChange}`} View={page.View} />
       </main>
       <footer>
         Served by {self} · Folkmoot {live.status.version} · cluster {live.status.clusterId.slice(0, 8) || 'not formed'}

@@ -185,10 +185,11 @@ function DoorSettings() {
 }
 
 function Users() {
+  const { session } = useCluster();
   const { value: users, error } = useLoaded('users', () => get<readonly UserRow[]>('users'), 2_000);
   const buttons = ({ name }: UserRow) => (
     <div class="tools">
-      <ActionButton label="Password" about={name} action={actions.changePassword(name)} />
+      <ActionButton label="Password" about={name} action={actions.changePassword(name, name === session.user)} />
       <ActionButton
         label="Roles"
         about={name}

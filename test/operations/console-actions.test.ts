@@ -119,4 +119,26 @@ describe.skipIf(CHROMIUM === undefined)(`the actions of the console${needsChromi
       await stop(command);
     },
   );
+
+  test('a new superuser needs no reload, and who changes their own password is told to log in again', async () => {
+    const { command, url } = await up('--nodes=1', '--postgres=off');
+    const change = async (body: object) =>
+      expect((await fetch(`${url}api/users`, { method: 'POST', body: JSON.stringify(body) })).status).toBe(200);
+    await change({ do: 'add', name: 'anna', password: 'first' });
+    ui = await ConsolePage.open(browser, `${url}#/manage`);
+    await ui.button('Log in').click();
+    await ui.logIn('anna', 'first');
+    const locked = ui.page.getByText('anna is not a superuser, and can look');
+    await locked.waitFor();
+    await change({ do: 'grant', name: 'anna', role: 'folkmoot' });
+    await locked.waitFor({ state: 'detached' });
+    await ui.submit('Password: anna', { 'New password': 'second' });
+    await ui.page.getByText('Your password is changed').waitFor();
+    await ui.button('Log in').click();
+    await ui.logIn('anna', 'second');
+    await ui.button('Log out anna').waitFor();
+    await change({ do: 'passwd', name: 'anna', password: 'third' });
+    await ui.page.getByText('Your log-in has ended').waitFor();
+    await stop(command);
+  });
 });
