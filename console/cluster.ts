@@ -37,6 +37,11 @@ export function openDoors({ status }: Live): DoorName[] {
   return DOORS.filter((door) => status.nodes.some(({ ports }) => ports[door] !== 0));
 }
 
+/** What a node leads, in words. A node without a majority does not know that of the others. */
+export function leadsText({ status }: Live, node: number | undefined, known: string): string {
+  return isCutOff(status) && node !== status.self ? 'What it leads is unknown here' : `Leads ${known}`;
+}
+
 export function consoleOf({ host, ports }: NodeStatus): string {
   return `${location.protocol}//${host.includes(':') ? `[${host}]` : host}:${ports.admin}/${location.hash}`;
 }

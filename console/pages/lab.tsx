@@ -2,7 +2,7 @@
 import { postgresGroupsOf } from '../../src/admin/cluster-status.ts';
 import type { History, Lab, LabAction, LabLoad, LabNodeState } from '../../src/admin/console-api.ts';
 import { get, post } from '../api.ts';
-import { consoleOf, nameOf, type Tone, useCluster } from '../cluster.ts';
+import { consoleOf, leadsText, nameOf, type Tone, useCluster } from '../cluster.ts';
 import { counted, duration, number } from '../format.ts';
 import { useLoaded, useTask } from '../hooks.ts';
 import { Badge, Card, Figures, Loading, Problem } from '../parts/basics.tsx';
@@ -64,15 +64,14 @@ export function LabPage() {
               {processes.map(({ name, state }) => {
                 const { cure, ...badge } = STATES[state];
                 const id = live.status.nodes.find((node) => node.name === name)?.id;
+                const led = counted(live.tablets.filter(({ leader }) => leader === id).length, 'tablet');
+                const isPrimary = postgresGroupsOf(live.status).some(({ primary }) => primary === id);
                 return (
                   <li key={name} class={badge.tone}>
                     <p class="process-head">
                       <strong>{name}</strong> <Badge {...badge} />
                     </p>
-                    <p class="muted">
-                      Leads {counted(live.tablets.filter(({ leader }) => leader === id).length, 'tablet')}
-                      {postgresGroupsOf(live.status).some(({ primary }) => primary === id) && ' and SQL'}
-                    </p>
+                    <p class="muted">{leadsText(live, id, `${led}${isPrimary ? ' and SQL' : ''}`)}</p>
                     <div class="tools">
                       {cure !== undefined && button('heal', cure, name, 'primary')}
                       {cure === undefined && name !== self && button('kill', 'Kill', name, 'risky')}

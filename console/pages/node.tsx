@@ -1,7 +1,7 @@
 /** One node: how it is, what it holds, and what it has done. */
 import { type NodeStatus, postgresGroupsOf, type TabletStatus } from '../../src/admin/cluster-status.ts';
 import { drain } from '../actions.ts';
-import { consoleOf, stateOf, useCluster } from '../cluster.ts';
+import { consoleOf, leadsText, stateOf, useCluster } from '../cluster.ts';
 import { counted, duration, NOTHING, number, percent, rate, size } from '../format.ts';
 import { useRoute } from '../hooks.ts';
 import { ActionButton, Badge, Card, Empty, Figures, Problem } from '../parts/basics.tsx';
@@ -98,7 +98,8 @@ function roleIn({ leader, rebuilding, leaving }: TabletStatus, { id, alive }: No
 }
 
 function Replicas({ node }: { readonly node: NodeStatus }) {
-  const { tablets } = useCluster().live;
+  const { live } = useCluster();
+  const { tablets } = live;
   const { value: report, error } = useTabletReport(true);
   const usage = new Map(report?.tablets.map((each) => [each.tablet, each]));
   const held = tablets.filter(({ replicas }) => replicas.includes(node.id));
@@ -106,7 +107,9 @@ function Replicas({ node }: { readonly node: NodeStatus }) {
   return (
     <Card
       title="Replicas"
-      tools={<span class="muted">{`Leads ${number(led)} of ${counted(held.length, 'tablet')}`}</span>}
+      tools={
+        <span class="muted">{leadsText(live, node.id, `${number(led)} of ${counted(held.length, 'tablet')}`)}</span>
+      }
     >
       <Problem error={error} />
       <Table<TabletStatus>

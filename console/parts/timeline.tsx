@@ -13,7 +13,11 @@ const KINDS: Readonly<Record<EventKind, readonly [Tone, (subject: string, count:
   'node-undrained': ['good', (node) => `${node} may lead again`],
   'node-sick': ['warning', (node) => `${node} has a bad link or a slow disk`],
   'disk-full': ['bad', (node) => `The disk of ${node} is full`],
-  elections: ['neutral', (_, count) => `${counted(count, 'new leader')} took over`],
+  // One tablet can change its leader several times in a burst.
+  elections: [
+    'neutral',
+    (_, count) => (count === 1 ? 'A tablet got a new leader' : `Tablets got a new leader ${counted(count, 'time')}`),
+  ],
   moves: ['neutral', (_, count) => `Replicas of ${counted(count, 'tablet')} began to move`],
   splits: ['neutral', (_, count) => `Splits made ${counted(count, 'new tablet')}`],
   merges: ['neutral', (_, count) => `${counted(count, 'tablet')} merged into a neighbour`],

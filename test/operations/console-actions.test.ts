@@ -141,4 +141,14 @@ describe.skipIf(CHROMIUM === undefined)(`the actions of the console${needsChromi
     await ui.page.getByText('Your log-in has ended').waitFor();
     await stop(command);
   });
+
+  test('a node that is cut off does not say what the others lead', async () => {
+    const { command, url } = await up('--nodes=3', '--postgres=off', '--auth=off');
+    ui = await ConsolePage.open(browser, `${url}#/try`);
+    await ui.button('Cut off: node-1').click();
+    await ui.shows('Processes', 'node-2 RunningWhat it leads is unknown here');
+    await ui.button('Reconnect: node-1').click();
+    await ui.shows('Processes', 'node-2 RunningLeads');
+    await stop(command);
+  });
 });

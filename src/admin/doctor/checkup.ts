@@ -71,6 +71,7 @@ export interface NodeVitals {
   readonly node: NodeId;
   /** Of its software. */
   readonly version: string;
+  readonly uptime_s?: number | undefined;
   /** Of its data folder; null where the file system does not say. */
   readonly disk: { readonly free_bytes: number; readonly size_bytes: number } | null;
   /** How far its machine's clock is ahead of the cluster's time; negative when behind. */

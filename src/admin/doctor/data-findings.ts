@@ -8,14 +8,21 @@ import { extensionFindings, SWITCHOVER_LOSS } from './extension-findings.ts';
 import { transactionFindings } from './transaction-findings.ts';
 
 const STANDBY_LAG_BYTES_MAX = 256e6;
+/** For so long after the start of a node, a standby may still be on its way to the primary. */
+const STARTING_S = 60;
 const IDLE_SLOT_BYTES_MAX = 1e9;
 
-export function* postgresFindings({ status, postgres }: Checkup): Iterable<Finding> {
+export function* postgresFindings({ status, postgres, vitals }: Checkup): Iterable<Finding> {
+  // A node without vitals has only just come up, or does not answer.
+  const mayBeStarting = (node: number): boolean => {
+    const told = vitals.find((each) => each.node === node);
+    return told === undefined || (told.uptime_s ?? STARTING_S) < STARTING_S;
+  };
   const groups = postgresGroupsOf(status);
   for (const group of groups) {
     const asked = postgres?.find((each) => each.group === group.id);
     const answered = asked === undefined ? [] : [...extensionFindings(asked), ...transactionFindings(asked)];
-    for (const finding of [...groupFindings(group), ...copyFindings(group), ...answered]) {
+    for (const finding of [...groupFindings(group, mayBeStarting), ...copyFindings(group), ...answered]) {
       const { problem, cure } = finding;
       const ofGroup = {
         problem: `Group ${group.id}: ${problem}`,
@@ -49,7 +56,7 @@ function* primaryFindings(groups: readonly PostgresGroupStatus[], mayLead: Reado
   }
 }
 
-function* groupFindings(postgres: PostgresGroupStatus): Iterable<Finding> {
+function* groupFindings(postgres: PostgresGroupStatus, mayBeStarting: (node: number) => boolean): Iterable<Finding> {
   if (postgres.availability === 'off') return;
   if (postgres.availability !== 'serving' && postgres.availability !== 'switching') {
     yield {
@@ -65,13 +72,16 @@ function* groupFindings(postgres: PostgresGroupStatus): Iterable<Finding> {
     const isDown = role === 'down';
     if (!alive || copiesInARow >= 2 || !(isDown || lag_bytes > STANDBY_LAG_BYTES_MAX)) continue;
     const state = isDown ? 'does not follow the primary' : `is ${count(Math.round(lag_bytes / 1e6))} MB behind`;
+    const isEarly = isDown && [node, postgres.primary].some(mayBeStarting);
     yield {
       code: 'postgres-standby',
       severity: 'warning',
       node,
       problem: `PostgreSQL on ${name} ${state}${note === '' ? '' : ` (${note})`}`,
       effect: reader ? 'The other servers take its reads.' : 'If another server fails, SQL waits for this one.',
-      cure: `See postgres${postgres.id === 1 ? '' : `.${postgres.id}`}/postgres.log in its data folder. "folkmoot pg reinit ${shellLine(name)}" replaces its data by a copy of the primary's; meanwhile the group has one copy less.`,
+      cure: isEarly
+        ? 'Wait a minute: this is usual after the start of a node.'
+        : `See postgres${postgres.id === 1 ? '' : `.${postgres.id}`}/postgres.log in its data folder. "folkmoot pg reinit ${shellLine(name)}" replaces its data by a copy of the primary's; meanwhile the group has one copy less.`,
     };
   }
   yield* readerFindings(postgres);

@@ -121,3 +121,10 @@ test.each<[string, Checkup]>([
       .join(),
   ).toBe(found);
 });
+
+test('a standby is not to be copied anew while nodes have just started', () => {
+  const postgres = { ...POSTGRES, servers: [{ ...STANDBY, role: 'down' as const }] };
+  const cureAfter = (uptime_s: number) => findingsOf(checkup({ postgres }, { uptime_s }))[0]?.cure;
+  expect(cureAfter(5)).toMatch(/^Wait/);
+  expect(cureAfter(600)).toContain('pg reinit');
+});

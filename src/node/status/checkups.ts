@@ -16,6 +16,7 @@ const VITALS: Procedure<boolean, NodeVitals> = {
   result: recordOf({
     node: count,
     version: text,
+    uptime_s: optional(finite),
     disk: orNull(recordOf({ free_bytes: finite, size_bytes: finite })),
     clockAhead_ms: finite,
     certificateExpires_ms: orNull(finite),
@@ -49,6 +50,7 @@ export function serveVitals(
   cluster.rpc.serve(VITALS, () => ({
     node: cluster.identity.node,
     version: VERSION,
+    uptime_s: process.uptime(),
     disk: disk.space,
     clockAhead_ms: cluster.clock.machineAhead_ms,
     certificateExpires_ms: certificates?.current.expires.getTime() ?? null,
