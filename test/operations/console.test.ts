@@ -637,7 +637,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.goTo('History');
     await ui.shows('Events', 'node-3 stopped answering');
     await ui.shows('Events', 'Splits made 1 new tablet');
-    await ui.shows('Events', /new leaders? took over/);
+    await ui.shows('Events', /got a new leader/);
     await ui.page.getByText('No answer from node-3').waitFor();
     await ui.expectAccessible();
     await ui.button('Table of Requests').click();
