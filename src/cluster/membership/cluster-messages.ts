@@ -83,7 +83,6 @@ export type ConfirmRequest = TypeOf<typeof confirmRequest>;
 
 /** The leader of a tablet asks whether its record, by its `placementKey`, is the newest. Answered with `again` when it is not. */
 const checkRecordRequest = recordOf({ type: oneOf('checkRecord'), tablet: id, key: text });
-export type CheckRecordRequest = TypeOf<typeof checkRecordRequest>;
 
 /** A member has lost a replica to damage and asks for another one. `replica` is 0 when it does not know which one it was. */
 const rebuildReplicaRequest = recordOf({ type: oneOf('rebuildReplica'), tablet: id, node: id, replica: count });

@@ -58,14 +58,14 @@ export class Permissions {
 
   /** Null when the request may go on in the selected database. */
   checkIn(selected: number, numbering: Numbering, command: Command, request: Request): Denial | ExplainedDenial | null {
-    const denial = this.check(command, request) ?? this.#hold?.check(command, request, selected, numbering) ?? null;
+    const denial = this.#check(command, request) ?? this.#hold?.check(command, request, selected, numbering) ?? null;
     if (denial !== null || command.hasKeys || !this.#closedLogs.includes(command)) return denial;
     const object = command.fullName;
     return { reason: 'key', object, text: `all keys, whose names '${object}' tells: the user needs the rule %R~*` };
   }
 
   /** As `checkIn`, for the command and the keys and channels that it names. */
-  check(command: Command, request: Request): Denial | null {
+  #check(command: Command, request: Request): Denial | null {
     // Who is somebody must be able to say so, and to go.
     if (!this.#commands.has(command) && command.needsAuth) return { reason: 'command', object: command.fullName };
     const { channels } = command.spec;
