@@ -296,7 +296,7 @@ export function limitsPage(): string {
   return page(
     'Numeric limits',
     'scripts/docs/limits-page.ts and the constants that it imports',
-    'A request beyond a limit gets an error, unless the last column says otherwise. A node with [little memory](../details/resources.md#memory)\nlowers some limits. See also the [options](configuration.md#limits) that set limits, and [the sizes that are tested](../limits.md#sizes).',
+    'A request beyond a limit gets an error, unless the last column says otherwise. A node with [little memory](../details/resources.md#shares)\nlowers some limits. See also the [options](configuration.md#limits) that set limits, and [the sizes that are tested](../limits.md#sizes).',
     table(['what', 'limit', 'beyond it'], rows),
   );
 }

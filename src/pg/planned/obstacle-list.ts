@@ -147,7 +147,7 @@ const CHECKS: readonly Check[] = [
     find: jobsPartedFromTheirDatabase,
     problem: (names) =>
       `jobs of pg_cron stop, as their database will be in another group than their schedule: ${names}`,
-    cure: "Unschedule the jobs, and schedule them in their database's group after the move (docs/details/planned-changes.md).",
+    cure: "Unschedule the jobs, and schedule them in their database's group after the move (docs/operations/postgres.md).",
   },
   {
     verdicts: { move: 'warn' },
