@@ -204,7 +204,9 @@ describe('three machines with two processes each', () => {
         ]);
       }
       expect(await (await get(a, '/metrics')).text()).toContain('folkmoot_memory_budget_bytes');
-      expect((await folkmoot('doctor', at(b))).stdout).toMatch(/supervisor of node-1 does not answer/);
+      expect(JSON.parse((await folkmoot('doctor', '--json', at(b))).stdout).findings).toContainEqual(
+        expect.objectContaining({ code: 'supervisor-silent', problem: 'the supervisor of node-1 does not answer' }),
+      );
     } finally {
       process.kill(a.pid as number, 'SIGCONT');
     }

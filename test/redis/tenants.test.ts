@@ -79,7 +79,9 @@ test('doctor names a full database, and the admin port resets a setting that kee
   const node = await startBackupNode();
   const { host = '', port = 0 } = node.redis.options;
   await node.redis.config('SET', 'db1-maxmemory', '1', 'maxclients', '1');
-  expect((await folkmoot('doctor', node.hostFlag)).stdout).toMatch(/Redis database 1 has reached the db1-maxmemory/);
+  expect(JSON.parse((await folkmoot('doctor', '--json', node.hostFlag)).stdout).findings).toContainEqual(
+    expect.objectContaining({ code: 'redis-full', problem: expect.stringContaining('database 1 has reached') }),
+  );
   expect((await folkmoot('redis', 'settings', node.hostFlag)).stdout).toMatch(/^maxclients +1$/m);
   const ping = async (): Promise<string> => {
     const redis = new Redis({ host, port, lazyConnect: true, retryStrategy: null }).on('error', () => undefined);
