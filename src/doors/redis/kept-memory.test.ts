@@ -207,7 +207,8 @@ describe('what connections keep', () => {
   });
 
   test('queued commands', async () => {
-    const clients = await connect(100);
+    // The running node's own buffers come and go by half a megabyte, so the queues must be much larger.
+    const clients = await connect(500);
     await spreadOut(clients.length, async (index) => {
       const each = clients[index] as RawClient;
       const commands = [['MULTI'], ...names(10, 'queued').map((key) => ['SET', key, 'v'.repeat(1_000)])];
