@@ -77,6 +77,9 @@ describe('three machines with two processes each', () => {
   afterAll(() => cluster?.close());
 
   test('status has a row for each machine, and every tablet a replica on each', async () => {
+    await cluster.waitFor(({ nodes, tablets }) =>
+      nodes.every(({ id }) => tablets.filter(({ leader }) => leader === id).length === 2),
+    );
     const { stdout } = await folkmoot('status', at(a));
     expect(stdout).toContain('3 of 3 nodes alive');
     expect(stdout.match(/^ *\d+ +node-\S+/gm)).toHaveLength(3);

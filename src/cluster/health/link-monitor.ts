@@ -25,6 +25,7 @@ interface Sample {
 }
 
 interface Link {
+  readonly knownSince_ms: number;
   downAt_ms: number;
   lossyUntil_ms: number;
   samples: Sample[];
@@ -32,6 +33,8 @@ interface Link {
 
 export class LinkMonitor {
   unreachable: readonly NodeId[] = [];
+  /** Unreachable, and known for long enough to have been reached. Of a newer member, other peers may not have heard yet. */
+  overdue: readonly NodeId[] = [];
   /** Unreachable, or only just reached. */
   unsettled: readonly NodeId[] = [];
   lossy: readonly NodeId[] = [];
@@ -46,7 +49,7 @@ export class LinkMonitor {
 
   look(peers: readonly NodeId[], now_ms: number): void {
     const current = (node: NodeId): Link => {
-      const link = this.#links.get(node) ?? { downAt_ms: now_ms, lossyUntil_ms: 0, samples: [] };
+      const link = this.#links.get(node) ?? { knownSince_ms: now_ms, downAt_ms: now_ms, lossyUntil_ms: 0, samples: [] };
       if (!this.#isUp(node)) link.downAt_ms = now_ms;
       return link;
     };
@@ -65,6 +68,7 @@ export class LinkMonitor {
     const where = (holds: (link: Link) => boolean): NodeId[] =>
       peers.filter((node) => holds(this.#links.get(node) as Link));
     this.unreachable = where(({ downAt_ms }) => downAt_ms === now_ms);
+    this.overdue = where(({ knownSince_ms, downAt_ms }) => downAt_ms === now_ms && now_ms - knownSince_ms >= SETTLE_MS);
     this.unsettled = where(({ downAt_ms }) => now_ms - downAt_ms < SETTLE_MS);
     this.lossy = where(({ lossyUntil_ms }) => now_ms < lossyUntil_ms);
   }

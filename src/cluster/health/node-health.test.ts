@@ -101,3 +101,15 @@ test('the second outage of a link is confirmed no sooner than the first', () => 
   expect([sicknessAfter(3_000, true), sicknessAfter(250, false), sicknessAfter(3_000, true)]).toEqual(['', '', '']);
   expect([sicknessAfter(500, false), sicknessAfter(250, false)]).toEqual(['', 'no link to 2']);
 });
+
+test('the link to a new member has time to come up, since other peers may not know of it yet', () => {
+  let peers = [3];
+  const { health, hear, run } = rig({}, { peers: () => peers, isConnected: (node) => node === 3 });
+  const sicknessAfter = (duration_ms: number): string => {
+    run(duration_ms, () => hear(3));
+    return health.sicknessOf(1);
+  };
+  expect(sicknessAfter(5_000)).toBe('');
+  peers = [2, 3];
+  expect([sicknessAfter(2_000), sicknessAfter(750)]).toEqual(['', 'no link to 2']);
+});
