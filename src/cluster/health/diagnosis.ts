@@ -24,6 +24,11 @@ export interface Vitals {
   readonly sync_ms: number;
 }
 
+interface OwnVitals extends Vitals {
+  /** A missing link to one of these is counted like any other, but is no symptom. */
+  readonly newcomers?: readonly NodeId[];
+}
+
 type MachineOf = (node: NodeId) => NodeId;
 
 export interface Symptom {
@@ -37,7 +42,7 @@ export interface Symptom {
 
 export function diagnose(
   self: NodeId,
-  own: Vitals,
+  own: OwnVitals,
   peers: ReadonlyMap<NodeId, Vitals>,
   nameOf: (node: NodeId) => string,
   machineOf: MachineOf = (node) => node,
@@ -53,7 +58,8 @@ export function diagnose(
   const isOwn = (peer: NodeId): boolean => links(peer) <= ownLinks;
   const betterLinked = elsewhere.map(([peer]) => peer).filter((peer) => links(peer) < ownLinks);
   if (betterLinked.length > 0) {
-    const [unreachable, lossy] = [own.unreachable.filter(isOwn), own.lossy.filter(isOwn)];
+    const unreachable = own.unreachable.filter((peer) => isOwn(peer) && !own.newcomers?.includes(peer));
+    const lossy = own.lossy.filter(isOwn);
     const witnesses = betterLinked;
     if (unreachable.length > 0) {
       return { kind: 'outage', text: `no link to ${names(unreachable)}`, witnesses, confirmAfter_ms: CONFIRM_AFTER_MS };

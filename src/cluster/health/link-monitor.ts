@@ -25,7 +25,7 @@ interface Sample {
 }
 
 interface Link {
-  readonly knownSince_ms: number;
+  readonly newUntil_ms: number;
   downAt_ms: number;
   lossyUntil_ms: number;
   samples: Sample[];
@@ -33,14 +33,15 @@ interface Link {
 
 export class LinkMonitor {
   unreachable: readonly NodeId[] = [];
-  /** Unreachable, and known for long enough to have been reached. Of a newer member, other peers may not have heard yet. */
-  overdue: readonly NodeId[] = [];
+  /** Members that have only just joined. Other peers may not know of them yet. */
+  newcomers: readonly NodeId[] = [];
   /** Unreachable, or only just reached. */
   unsettled: readonly NodeId[] = [];
   lossy: readonly NodeId[] = [];
   readonly #liveness: Pick<Liveness, 'stats'>;
   readonly #isUp: (node: NodeId) => boolean;
   #links = new Map<NodeId, Link>();
+  #hasLooked = false;
 
   constructor(liveness: Pick<Liveness, 'stats'>, isUp: (node: NodeId) => boolean) {
     this.#liveness = liveness;
@@ -48,8 +49,10 @@ export class LinkMonitor {
   }
 
   look(peers: readonly NodeId[], now_ms: number): void {
+    const newUntil_ms = this.#hasLooked ? now_ms + SETTLE_MS : now_ms;
+    this.#hasLooked = true;
     const current = (node: NodeId): Link => {
-      const link = this.#links.get(node) ?? { knownSince_ms: now_ms, downAt_ms: now_ms, lossyUntil_ms: 0, samples: [] };
+      const link = this.#links.get(node) ?? { newUntil_ms, downAt_ms: now_ms, lossyUntil_ms: 0, samples: [] };
       if (!this.#isUp(node)) link.downAt_ms = now_ms;
       return link;
     };
@@ -68,7 +71,7 @@ export class LinkMonitor {
     const where = (holds: (link: Link) => boolean): NodeId[] =>
       peers.filter((node) => holds(this.#links.get(node) as Link));
     this.unreachable = where(({ downAt_ms }) => downAt_ms === now_ms);
-    this.overdue = where(({ knownSince_ms, downAt_ms }) => downAt_ms === now_ms && now_ms - knownSince_ms >= SETTLE_MS);
+    this.newcomers = where((link) => now_ms < link.newUntil_ms);
     this.unsettled = where(({ downAt_ms }) => now_ms - downAt_ms < SETTLE_MS);
     this.lossy = where(({ lossyUntil_ms }) => now_ms < lossyUntil_ms);
   }

@@ -27,8 +27,8 @@ function rig(liveness: object = {}, options: Partial<NodeHealthOptions> = {}) {
     isDeaf: () => undefined,
     ...options,
   });
-  const hear = (from: number, lossy: number[] = []) =>
-    handler({ unreachable: [], lossy, sync_ms: 1, sickness: '' }, from);
+  const hear = (from: number, lossy: number[] = [], unreachable: number[] = []) =>
+    handler({ unreachable, lossy, sync_ms: 1, sickness: '' }, from);
   const run = (duration_ms: number, beforeStep: () => void = () => undefined): void => {
     for (const end_ms = now_ms + duration_ms; now_ms < end_ms; now_ms += 250) {
       beforeStep();
@@ -112,4 +112,19 @@ test('the link to a new member has time to come up, since other peers may not kn
   expect(sicknessAfter(5_000)).toBe('');
   peers = [2, 3];
   expect([sicknessAfter(2_000), sicknessAfter(750)]).toEqual(['', 'no link to 2']);
+});
+
+test('a node that restarts with a broken link says so without that delay', () => {
+  const { health, hear, run } = rig({}, { isConnected: (node) => node === 3 });
+  run(750, () => hear(3));
+  expect(health.sicknessOf(1)).toBe('no link to 2');
+});
+
+test('a new member that nobody reaches yet hides no other broken link', () => {
+  let peers = [2, 3];
+  const { health, hear, run } = rig({}, { peers: () => peers, isConnected: (node) => node === 3 });
+  run(250, () => hear(3));
+  peers = [2, 3, 4];
+  run(500, () => hear(3, [], [4]));
+  expect(health.sicknessOf(1)).toBe('no link to 2');
 });

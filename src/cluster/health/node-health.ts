@@ -132,14 +132,14 @@ export class NodeHealth {
     const now_ms = clock.monotonic_ms();
     this.#links.look(peers(), now_ms);
     this.#findDeaf();
-    const { unreachable, overdue, unsettled, lossy } = this.#links;
+    const { unreachable, newcomers, unsettled, lossy } = this.#links;
     const others = this.#elsewhere();
     const isAlone = others.length > 0 && others.every((node) => unreachable.includes(node));
     this.#isolatedLooks = isAlone ? this.#isolatedLooks + 1 : 0;
     this.#hasReachedPeer = others.length > 0 && (this.#hasReachedPeer || this.#isolatedLooks === 0);
     const sync_ms = Math.ceil(liveness.recentSync_ms());
     const fresh = new Map([...this.#reports].filter(([, { at_ms }]) => now_ms - at_ms < REPORT_VALID_MS));
-    const own = { unreachable: overdue, lossy, sync_ms: this.#disk.look(sync_ms, now_ms) };
+    const own = { unreachable, newcomers, lossy, sync_ms: this.#disk.look(sync_ms, now_ms) };
     this.lossyPeers = findLossyPeers(self(), this.#links, fresh, machinesOf(others, machineOf) + 1, machineOf);
     // The only machine has nobody to hand its tablets to.
     if (others.length === 0) this.#sickness = '';
