@@ -31,7 +31,7 @@ const flags = Flags.parse(
 
 ${groups.map(([group, rows]) => `  ${group.padEnd(14)}${namesOf(rows).join(' ')}`).join('\n')}`,
   {
-    commit: { default: '90d49574', help: 'the earlier commit, or none' },
+    commit: { default: '1950b786', help: 'the earlier commit, or none' },
     'no-redis': { default: '', isSwitch: true, help: 'leave Redis out' },
     rounds: { default: '3', help: 'turns of each subject in a row' },
     seconds: { default: '', help: 'how long a turn is measured; 3, and 65 for writes beside Redis' },

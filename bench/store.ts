@@ -19,7 +19,7 @@ const flags = Flags.parse(
   `Measures the built working tree beside an earlier commit, Redis Cluster (REDIS_8_BIN) and Kvrocks (KVROCKS_BIN).
 Name some of ${Object.keys(PARTS).join(', ')}, or none for all.`,
   {
-    commit: { default: '90d49574', help: 'the earlier commit, or none' },
+    commit: { default: '1950b786', help: 'the earlier commit, or none' },
     peers: { default: 'redis,kvrocks', help: 'which of them take part' },
     keys: { default: '10000000', help: 'keys of 16 + 200 bytes; the other parts have a tenth as many elements' },
     'read-cache-bytes': { default: '', help: 'of each node of the working tree; its default when left out' },
