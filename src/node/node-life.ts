@@ -192,7 +192,7 @@ export class NodeLife implements Life, NodeApi {
 
   #hasExpired(): boolean {
     const { certificates, clock } = this.#parts;
-    return certificates !== null && certificates.current.expires.getTime() < clock.wall_ms();
+    return certificates !== null && certificates.current.nodeExpires.getTime() < clock.wall_ms();
   }
 
   healthy(): HealthReport {

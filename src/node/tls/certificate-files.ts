@@ -44,6 +44,8 @@ export interface NodeCertificates extends KeyPair {
   readonly ofDoors: KeyPair;
   /** The end of the node's certificate, the authority's or the doors', whichever comes first. */
   readonly expires: Date;
+  /** The same without the doors' certificate, which only clients verify. */
+  readonly nodeExpires: Date;
 }
 
 export class CertificateFiles {
@@ -247,8 +249,9 @@ export function readCertificates(folder: string, defaultPeersKey = (): string =>
   }
   const { ofDoors = { certificate, key }, shown = [] } = readOfDoors(folder) ?? {};
   const expires = new Date(endOf([...chain, ...shown]));
+  const nodeExpires = new Date(endOf(chain));
   const clientAuthority = readClientAuthority(folder);
-  return { ca, certificate, key, ofDoors, peersKey: secret, revocations, expires, clientAuthority };
+  return { ca, certificate, key, ofDoors, peersKey: secret, revocations, expires, nodeExpires, clientAuthority };
 }
 
 /** Only clients verify it. One that has expired is reported, but must not keep the node from replicating. */
