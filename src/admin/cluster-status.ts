@@ -47,6 +47,8 @@ export interface ClusterStatus {
   readonly memory?: { readonly used_bytes: number; readonly budget_bytes: number; readonly waitingClients: number };
   /** Of the node that answered. `obstacle`: why they are not batched, if they are meant to be. */
   readonly sockets?: { readonly backend: 'batched' | 'portable'; readonly obstacle?: string | undefined };
+  /** The node that answered lets clients on its machine in without a login, or with a well-known one, and refuses that to others. */
+  readonly trustsOwnMachine?: boolean;
   /** Version of the software of the node that answered. */
   readonly version: string;
   /** What all members understand: 6 for release 0.6, and 7 for 0.7. */

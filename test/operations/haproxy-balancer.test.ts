@@ -1,5 +1,5 @@
 /** `folkmoot haproxy` for a balancer on a machine of its own, and for names that HAProxy would not take. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import pg from 'pg';
@@ -9,12 +9,16 @@ import { portsBy } from '../../src/base/ports.ts';
 import { balancerFor } from '../../src/cli/haproxy/balancer.ts';
 import { configurationLines } from '../../src/cli/haproxy/configuration.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { addressIn, GuardedNode, NETWORKS, PASSWORD } from '../support/guarded-node.ts';
+import { addressIn, certify, GuardedNode, identityFrom, NETWORKS, PASSWORD } from '../support/guarded-node.ts';
 import { bindFlags, Haproxy, hasHaproxy, needsHaproxy } from '../support/haproxy.ts';
 import { closeSockets, isLetIn, portsOf } from '../support/logins.ts';
 import { hasPostgres } from '../support/probes.ts';
+
+/** Only printed: nothing listens there. */
+const BALANCER_HOST = '192.0.2.5';
 
 describe.skipIf(!hasHaproxy)(`with the PROXY protocol and TLS${needsHaproxy}`, () => {
   const admin = { user: 'admin', password: PASSWORD };
@@ -28,11 +32,11 @@ describe.skipIf(!hasHaproxy)(`with the PROXY protocol and TLS${needsHaproxy}`, (
     node = await GuardedNode.make(own);
     await node.cert(`--alt-names=${front.host}`);
     await node.start(hasPostgres, '--processes=2', '--name=Café #1');
-    const printed = await node.command('haproxy', ...bindFlags(front), '--proxy-protocol');
+    const printed = await node.command('haproxy', ...bindFlags({ ...front, host: BALANCER_HOST }), '--proxy-protocol');
     expect(printed).toMatchObject({ code: 0, stderr: '' });
-    // This stands in for the address of the balancer's machine.
+    // These stand in for the addresses of the balancer's machine.
     const source = `$&\n  source ${addressIn(NETWORKS.balancers)}`;
-    balancer = new Haproxy(printed.stdout.replace(/^defaults .*$/m, source));
+    balancer = new Haproxy(printed.stdout.replaceAll(BALANCER_HOST, front.host).replace(/^defaults .*$/m, source));
     await vi.waitFor(async () => {
       expect(await balancer.column('folkmoot-nodes', 'check_status')).toEqual(['L7OK']);
     }, DEADLINE_MS);
@@ -88,6 +92,14 @@ ${servers.join('\n')}\n`);
     expect(node.log).not.toContain('a connection was refused');
     expect(readFileSync(join(node.folder, 'audit'), 'utf8')).not.toContain('connection-refused');
   });
+
+  test('a node stays ready when the certificate of its doors has expired', async () => {
+    const { cert, key } = identityFrom(await certify(null, 'doors', { days: -1 }));
+    writeFileSync(join(node.tlsFolder, 'doors.key'), key);
+    writeFileSync(join(node.tlsFolder, 'doors.crt'), cert);
+    await vi.waitUntil(() => node.log.includes('renew doors.crt'), DEADLINE_MS);
+    expect(await node.admin.ready()).toBe(true);
+  });
 });
 
 test.skipIf(!hasHaproxy).each([[{}], [{ bind: '::', 'proxy-protocol': true, ca: 'ca.crt' }], [{ bind: '0.0.0.0' }]])(
@@ -104,8 +116,20 @@ test.skipIf(!hasHaproxy).each([[{}], [{ bind: '::', 'proxy-protocol': true, ca: 
   },
 );
 
-test('the PROXY protocol is refused beside the application, and nothing is printed', async () => {
-  const [{ host, ports }] = (await freeAddresses(1)) as [NodeAddress];
-  const result = await folkmoot('haproxy', `--host=${host}:${ports.admin}`, '--proxy-protocol');
-  expect(result).toMatchObject({ code: 2, stdout: '', stderr: expect.stringContaining('a machine of its own') });
+test.each([[[]], [['--bind=127.0.0.1']]])(
+  'the PROXY protocol is refused beside the application, with %j',
+  async (bind) => {
+    const [{ host, ports }] = (await freeAddresses(1)) as [NodeAddress];
+    const result = await folkmoot('haproxy', `--host=${host}:${ports.admin}`, '--proxy-protocol', ...bind);
+    expect(result).toMatchObject({ code: 2, stdout: '', stderr: expect.stringContaining('a machine of its own') });
+  },
+);
+
+test('a cluster that serves only its own machines is not opened to the network', async () => {
+  const cluster = await createCalmCluster({ nodes: 1 });
+  onTestFinished(() => cluster.close());
+  const status = await cluster.status();
+  const nodes = status.nodes.map((node) => ({ ...node, host: '192.0.2.1' }));
+  const { values } = resolveOptions('haproxy', { flags: { bind: '0.0.0.0' }, environment: {} });
+  expect(() => balancerFor(nodes, values, status.trustsOwnMachine)).toThrow('no logins, or well-known ones');
 });

@@ -47,6 +47,7 @@ test.each<[string, NodeStatus[], Record<string, unknown>?]>([
   ['are both 5432', [node(1)], { 'bind-postgres-read-port': '5432' }],
   ['db-1 listens at 127.0.0.1:6380', [node(1, { host: '127.0.0.1' })]],
   ['other machines would pass for', [node(1, { host: '127.0.0.2' })], { bind: '0.0.0.0' }],
+  ['other machines would pass for', [node(1)], { bind: '10.0.0.1', 'bind-redis-single-port': '16380' }],
   [
     'no door is left',
     [node(1)],

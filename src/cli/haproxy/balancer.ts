@@ -36,7 +36,7 @@ export interface Balancer {
 }
 
 /** Throws where the configuration would not work, or would open the cluster to strangers. */
-export function balancerFor(nodes: readonly NodeStatus[], wishes: Wishes): Balancer {
+export function balancerFor(nodes: readonly NodeStatus[], wishes: Wishes, trustsOwnMachine = false): Balancer {
   const servers = nodes.filter(({ sibling, leaving }) => sibling === undefined && !leaving);
   const fronts = DOORS.map((each) => ({
     ...each,
@@ -52,6 +52,7 @@ export function balancerFor(nodes: readonly NodeStatus[], wishes: Wishes): Balan
     checkTimeout_ms: wishes['check-timeout-ms'],
   };
   checkServers(servers, fronts);
+  checkHiddenClients(balancer, trustsOwnMachine);
   checkFronts(balancer);
   return balancer;
 }
@@ -86,19 +87,30 @@ function checkServers(servers: readonly NodeStatus[], fronts: readonly Front[]):
   }
 }
 
-function checkFronts(balancer: Balancer): void {
-  const { bind, servers, fronts } = balancer;
+/** A node on HAProxy's machine takes its connections for local ones, which may use the well-known logins. */
+function checkHiddenClients(balancer: Balancer, trustsOwnMachine: boolean): void {
+  if (!hidesClients(balancer)) return;
+  const { bind, servers } = balancer;
+  if (servers.some(({ host }) => isLoopback(host) || host === bind)) {
+    throw invalid(
+      `through ${bind}, other machines would pass for clients on the nodes' own machine`,
+      'Give a loopback address as --bind, or run HAProxy on a machine that has no node.',
+    );
+  }
+  // Any other address may be one of a node's machine too.
+  if (trustsOwnMachine) {
+    throw invalid(
+      `this cluster has no logins, or well-known ones, and ${bind} could open it to other machines`,
+      'Give a loopback address as --bind. Or close the cluster first: start a node with --superuser, and change the well-known passwords.',
+    );
+  }
+}
+
+function checkFronts({ bind, servers, fronts }: Balancer): void {
   if (!isPlainHost(bind))
     throw invalid(`--bind is "${bind}", which is not a host`, 'Give a name or an address, without a port.');
   if (fronts.length === 0)
     throw invalid('no door is left for HAProxy', 'Give a port other than 0 to a door that the nodes have open.');
-  // Nodes at loopback addresses share HAProxy's machine, and let its connections use the well-known logins.
-  if (hidesClients(balancer) && servers.some(({ host }) => isLoopback(host))) {
-    throw invalid(
-      `through ${bind}, other machines would pass for clients on the nodes' own machine`,
-      'Give a loopback address as --bind.',
-    );
-  }
   for (const { port, option } of fronts) {
     const twin = fronts.find((other) => other.port === port && other.option !== option);
     if (twin !== undefined) throw invalid(`--${option} and --${twin.option} are both ${port}`, 'Change one of them.');

@@ -106,6 +106,11 @@ export class AccessControl {
     return this.#openness;
   }
 
+  /** Whether being on this machine is enough to get in, and others have to show more. */
+  get trustsOwnMachine(): boolean {
+    return this.openness !== 'closed' && this.#options.servesEverybody !== true;
+  }
+
   /** Whether a client has to have a login that is not well known. */
   needsRealLogin({ isRemote }: Origin): boolean {
     return isRemote === true && this.#options.servesEverybody !== true;

@@ -68,6 +68,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     preferredZone: metadata.cluster?.preferredZone,
     preferredZones: metadata.cluster?.preferredZones,
     redisKeys: tablets.length === 0 ? undefined : redisKeysOf(cluster),
+    ...(cluster.access.trustsOwnMachine ? { trustsOwnMachine: true } : {}),
     version: VERSION,
     clusterVersion: cluster.version.current,
     ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),
