@@ -40,10 +40,14 @@ beforeAll(async () => {
     values.map((value, number) => storeChange(key(number), value)),
     [],
   );
-  const file = new RealDisk().openToRead(dropCache()[0] as string);
-  isCold = file.readCached?.(0, Buffer.alloc(1_000_000)) === false;
-  file.readNow(0, Buffer.alloc(1_000_000));
-  file.close();
+  // Dropping the cache is only advice to the kernel, so one hit proves nothing.
+  isCold = Array.from({ length: 20 }).some(() => {
+    const file = new RealDisk().openToRead(dropCache()[0] as string);
+    const isMissed = file.readCached?.(0, Buffer.alloc(1_000_000)) === false;
+    file.readNow(0, Buffer.alloc(1_000_000));
+    file.close();
+    return isMissed;
+  });
 });
 beforeEach(async () => {
   await store.close();

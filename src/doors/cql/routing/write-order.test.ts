@@ -337,7 +337,9 @@ describe('tombstones', () => {
   });
 
   it('cost reads nothing, and a write no more than a few keys', async () => {
-    const { client, rig, rows } = await start();
+    const { client, clock, rig, rows } = await start();
+    // The keys that background work scans would be counted too.
+    clock.standStill = true;
     for (let c = 0; c < 900; c += 3) {
       await client.batch(
         [`DELETE FROM t WHERE k = 1 AND c = ${c}`, `DELETE FROM t WHERE k = 1 AND c > ${c} AND c < ${c + 2}`],

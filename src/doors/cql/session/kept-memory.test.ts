@@ -1,6 +1,6 @@
 /** What clients can make the CQL door keep is counted at about its real size. */
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../../base/log.ts';
 import { doorCacheMemory } from '../../common/cache-share.ts';
 import { emptyCaches, expectCached, retained_bytes, spreadOut } from '../../common/retained.test-support.ts';
@@ -71,6 +71,11 @@ test('a plan of INSERT JSON does not keep its last values', async () => {
 });
 
 test('statements do not keep the schemas that they were prepared for', async () => {
+  // Background work lets go of an old schema of its own, which must not fall between the two measurements.
+  door.clock.standStill = true;
+  onTestFinished(() => {
+    door.clock.standStill = false;
+  });
   emptyCaches();
   await spreadOut(20, async (index) => {
     await prepare(`SELECT * FROM wide WHERE k = ${index}`);
