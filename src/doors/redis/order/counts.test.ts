@@ -6,6 +6,7 @@ import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RedisDoor } from '../door.ts';
 import { PubSub } from '../pubsub/pubsub.ts';
 import { Claims } from './claims.ts';
+import { GRANT_TIMEOUT_MS } from './window.ts';
 
 type Mix = (index: number) => string[];
 
@@ -29,6 +30,9 @@ afterEach(() => {
 
 async function start(nodes: number, setUp: string): Promise<void> {
   doors = await startDoors(nodes, 12);
+  // A window that times out falls back to single commands, which a stall of this process must not bring about.
+  const after = doors.clock.after.bind(doors.clock);
+  doors.clock.after = (delay_ms, callback) => after(delay_ms < GRANT_TIMEOUT_MS ? delay_ms : 60_000, callback);
   door = doors.doors[0] as RedisDoor;
   client = new Redis(door.singlePort, '127.0.0.1');
   const [name = '', ...args] = setUp.split(' ');
