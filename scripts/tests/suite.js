@@ -84,7 +84,7 @@ const AREA_PATTERNS = {
     /^src\/(doors|clients|transfer)\/redis\/|^src\/doors\/common\/|^test\/redis\/|^test\/cluster\/(batching|slow-work)\./,
   cql: /^src\/((doors|clients)\/cql|transfer)\/|^test\/cql\//,
   store:
-    /^src\/(raft|tablet|storage|migrations)\/|^test\/cluster\/(copied-folders|damaged-.*|full-disk|large-values|power-cut|recover|storage|.*-thread)\./,
+    /^src\/(raft|tablet|storage|migrations)\/|^test\/cluster\/(copied-folders|damaged-.*|full-disk.*|large-values|power-cut|recover|storage|.*-thread)\./,
   cluster: /^src\/(base|cluster|node)\/|^sim\/|^test\/(cluster|security|permissions|pre-auth)\//,
   operations: /^(src|console|deploy|examples|bin|scripts)\/|^test\/(operations|package|support)\//,
 };
