@@ -4,7 +4,6 @@ import type { LoadKind } from '../load/connection.ts';
 import type { LoadPlan } from '../load/plan.ts';
 import { KEY, type RequestShape, valueText } from '../load/requests.ts';
 import { fillKeys, type LoadResult, runLoad } from '../load/run.ts';
-import { slotOfKey } from '../load/slots.ts';
 import type { Deployment } from '../servers/deployment.ts';
 import { cpuOf_ms } from './processes.ts';
 
@@ -133,5 +132,3 @@ export async function planFor(target: Routes, point: Point, keyCount: number): P
     seed: 1_000_003,
   };
 }
-
-export const hotSlot = slotOfKey(HOT_KEY);

@@ -23,7 +23,7 @@ import { STORE_ROUTES } from './store-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
 import { checkedZones } from './zone-request.ts';
 
-export type { Route, RouteAccess, RouteReply, RouteRequest } from './route.ts';
+export type { Route, RouteAccess, RouteRequest } from './route.ts';
 
 export const ROUTES: readonly Route[] = [
   {

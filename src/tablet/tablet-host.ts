@@ -59,7 +59,7 @@ import { encodeTabletMeta, logWitness, metaKey, readMetas, type TabletMeta } fro
 import { Ticker } from './ticker.ts';
 import { TurnDriver } from './turn-driver.ts';
 
-export type { NewReplica, TabletHostEvents, TabletHostOptions } from './tablet-host-options.ts';
+export type { NewReplica, TabletHostOptions } from './tablet-host-options.ts';
 
 export class TabletHost {
   readonly clock: Clock;

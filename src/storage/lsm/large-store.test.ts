@@ -7,7 +7,6 @@ import { storeChange } from '../ordered-store.ts';
 import { FileIndex } from './file-index.ts';
 import { RECORDS_FIRST } from './layout.ts';
 import { type Change, FOLDER, failure, keyOf, StoreRig, scanned, sorted } from './store-rig.test-support.ts';
-import { removeLsmStore } from './store-state.ts';
 
 const SIZES = { blockBytes: 256, fileBytes: 2_048, runsMax: 5, quiet_ms: 1_000 };
 const KEYS = 6_000;
@@ -121,13 +120,6 @@ describe('the manifest', () => {
     await rig.store.scrub('', 1).then(() => rig.merged());
     expect(rig.partFiles).not.toContain(part);
     await expectReopened(rig);
-  });
-
-  test('is removed with its store', async () => {
-    const rig = await large();
-    await rig.store.close();
-    await removeLsmStore(rig.disk, FOLDER);
-    expect([...rig.disk.files.keys()]).toEqual([]);
   });
 
   test.each([false, true])('leaves a full disk the room to delete scattered keys (edits: %s)', async (hasEdits) => {

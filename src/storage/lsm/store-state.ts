@@ -41,15 +41,6 @@ function isLsmFolder(names: readonly string[]): boolean {
   return names.some((name) => name === MANIFEST_NAME || JOB_FILE_NAME.test(name));
 }
 
-/** Removes a store that nobody has open. A crash leaves it whole, empty or gone. */
-export async function removeLsmStore(disk: Disk, folder: string): Promise<void> {
-  const manifest = `${folder}/${MANIFEST_NAME}`;
-  await disk.replaceFile(manifest, emptyManifest());
-  for (const name of await disk.list(folder))
-    if (/\.(run|edits|reserve)$/.test(name)) await disk.remove(`${folder}/${name}`);
-  await disk.remove(manifest);
-}
-
 export interface StoreStateOptions {
   readonly disk: Disk;
   readonly folder: string;

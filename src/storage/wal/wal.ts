@@ -25,7 +25,7 @@ import { recoverLog } from './recovery.ts';
 import { WalSegment, WalSegments } from './segments.ts';
 import type { WalOptions, WalRecovery } from './types.ts';
 
-export type { LogBase, RecoveredGroup, WalDamage, WalOptions, WalRecovery } from './types.ts';
+export type { WalOptions, WalRecovery } from './types.ts';
 
 const WAL_SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Room for the header, a small checkpoint and a batch. */
