@@ -69,10 +69,13 @@ async function createAll({ redis, cql, sql }: Clients): Promise<void> {
     ...views,
   ])
     await cql.execute(text);
-  await redis.acl('SETUSER', 'anna', '~stored*', '+get');
+  // Two passwords overlap, and the tests log in with the older one.
+  await redis.acl('SETUSER', 'anna', '~stored*', '+get', '>anna-next');
+  await redis.acl('SETUSER', 'jobs', 'on', '>jobs-secret', '~*', '+@read', '+select', 'db=3');
   await redis.function('LOAD', "#!lua name=lib\nredis.register_function('seven', function() return 7 end)");
   await redis.config('SET', 'maxmemory-policy', 'volatile-ttl');
   await redis.config('SET', 'notify-keyspace-events', 'Ex');
+  await redis.config('SET', 'db3-maxmemory', '1gb', 'db3-maxmemory-policy', 'allkeys-lru', 'slowlog-max-len', 77);
   await redis.call('FT.CREATE', 'labels', 'PREFIX', 1, 'doc:', 'SCHEMA', 'label', 'TAG');
   await sql?.query('CREATE TABLE items (name text PRIMARY KEY, n int); GRANT SELECT ON items TO anna');
   await sql?.query('CREATE ROLE staff; GRANT staff TO anna; ALTER ROLE anna CONNECTION LIMIT 50');
@@ -85,15 +88,18 @@ async function writeKeys({ redis }: Clients, round: string): Promise<void> {
   await redis.setbit(`${round}:bits`, 100_000, 1);
   await redis.pfadd(`${round}:visitors`, 'a', 'b');
   await redis.hset(`doc:${round}`, 'label', 'red');
-  // Packed into one record, and with a record for each element.
-  for (const size of [3, 300]) {
-    const all = Array.from({ length: size }, (_, n) => `element-${1000 + n}`);
+  await redis.setrange(`${round}:gaps`, 5_000_000, round);
+  // Packed into one record, and in pages. The largest have a tree of several levels, and members that are too long for a page.
+  for (const size of [3, 300, 5_000]) {
+    const all = Array.from({ length: size }, (_, n) => `element-${1000 + n}`.padEnd(n % 1_000 === 999 ? 500 : 0, '.'));
     await redis.rpush(`${round}:list:${size}`, all);
     await redis.sadd(`${round}:set:${size}`, all);
     await redis.hset(`${round}:hash:${size}`, ...all.flatMap((field) => [field, round]));
     await redis.zadd(`${round}:zset:${size}`, ...all.flatMap((member, score) => [score, member]));
   }
   for (const id of ['1-1', '1-2']) await redis.xadd(`${round}:stream`, id, 'field', round);
+  await redis.call('XADD', `${round}:produced`, 'IDMP', 'producer', 'first', '*', 'field', round);
+  await redis.xgroup('CREATE', `${round}:produced`, 'workers', 0);
   await redis.xgroup('CREATE', `${round}:stream`, 'workers', 0);
   await redis.xreadgroup('GROUP', 'workers', 'one', 'STREAMS', `${round}:stream`, '>');
   await redis.call('JSON.SET', `${round}:json`, '$', '{"a":[1.5,"b"]}');
@@ -160,6 +166,8 @@ try {
     await clients.cql.execute(`ALTER TYPE ${ODD_KEYSPACE}.place ADD zip text`);
     await Promise.all([writeKeys(clients, 'logged'), writeRows(clients, 'logged'), writeOddRows(clients, '1.50')]);
     await clients.redis.del('{gone}a', '{gone}b');
+    await clients.redis.zremrangebyrank('stored:zset:5000', 1_000, 2_500);
+    await clients.redis.hdel('stored:hash:5000', 'element-1001', 'element-4000');
     await clients.cql.execute("DELETE FROM shop.items WHERE name = 'stored' AND n = 2");
     await record('folders.json', clients);
     await killAmidBatches(clients);

@@ -8,6 +8,7 @@ import type pg from 'pg';
 export const ODD_KEYSPACE = 'odd';
 
 const REDIS_SETTINGS = ['maxmemory-policy', 'notify-keyspace-events'];
+const REDIS_SETTINGS_OF_0_7 = ['db3-maxmemory', 'db3-maxmemory-policy', 'slowlog-max-len'];
 const TEXT_MAX = 120;
 
 export type Contents = Record<string, string>;
@@ -45,7 +46,7 @@ async function keysOf(redis: Redis, release: number): Promise<[string, unknown][
     for (const key of await redis.keys('*'))
       found.push([`redis ${database} ${key}`, [await redis.pexpiretime(key), await contentOfKey(redis, key)]]);
   }
-  for (const name of release >= 0.3 ? REDIS_SETTINGS : [])
+  for (const name of [...(release >= 0.3 ? REDIS_SETTINGS : []), ...(release >= 0.7 ? REDIS_SETTINGS_OF_0_7 : [])])
     found.push([`redis setting ${name}`, (await redis.config('GET', name)).flat()]);
   for (const line of ((await redis.acl('LIST')) as string[]).filter(isNotOfSql))
     found.push([`redis user ${line.split(' ')[1]}`, line.replaceAll(/#\w+/g, '#')]);

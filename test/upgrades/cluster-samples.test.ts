@@ -34,6 +34,13 @@ async function expectContents(sample: Sample, at: NodeAddress, what: 'folders' |
     await expect(cql.execute('SELECT * FROM shop.hits')).rejects.toThrow('permission');
     expect((await sql?.query("SELECT * FROM items WHERE name = 'stored'"))?.rowCount).toBe(1);
   });
+  if (sample.release < 0.7) return;
+  await withDoors(at, 'jobs', async (redis, cql) => {
+    await expect(redis.get('stored')).rejects.toThrow('NOPERM');
+    await redis.select(3);
+    expect(await redis.get('stored')).toBe('of database 3');
+    await expect(cql.connect()).rejects.toThrow();
+  });
 }
 
 async function rowsOf(cql: cassandra.Client, text: string): Promise<string[]> {
@@ -84,7 +91,7 @@ describe.skipIf(!hasPostgres15)(`samples${needs(hasPostgres15, 'PostgreSQL 15 of
     });
   });
 
-  test.each(['0.2', '0.3', '0.6'])('the backup of %s is restored with its SQL', async (name) => {
+  test.each(['0.2', '0.3', '0.6', '0.7'])('the backup of %s is restored with its SQL', async (name) => {
     const sample = await unpackSample(name, ...WITH_SQL, '--superuser=admin', '--superuser-password=admin-secret');
     const { nodes, members, folder } = sample;
     rmSync(nodes.dataOf(0), { recursive: true });
