@@ -13,6 +13,7 @@ import { onTestFinished } from 'vitest';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
 import { fill } from './ballast.ts';
 import { createCalmCluster } from './calm.ts';
+import { works } from './probes.ts';
 
 export const DISK_BYTES = 160 * 1024 * 1024;
 /** In memory where there is room for them: filling a disk is much to write. */
