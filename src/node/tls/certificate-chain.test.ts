@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasOpenssl } from '../../../test/support/probes.ts';
 import { needs } from '../../../test/support/programs.ts';
 import { silentLogger } from '../../base/log.ts';
-import { CertificateFiles, readCertificates } from './certificate-files.ts';
+import { CertificateFiles } from './certificate-files.ts';
 import { TlsNetwork } from './peer-network.ts';
 
 describe.skipIf(!hasOpenssl())(`a company's certificates${needs(hasOpenssl(), 'openssl')}`, () => {
@@ -65,7 +65,7 @@ describe.skipIf(!hasOpenssl())(`a company's certificates${needs(hasOpenssl(), 'o
   });
 
   test('expire with the first one of their chain', () => {
-    const { expires } = readCertificates(folderWith(['new', 'issuing'], ['new-root']));
+    const { expires } = new CertificateFiles(folderWith(['new', 'issuing'], ['new-root']), silentLogger).current;
     expect(Math.round((expires.getTime() - Date.now()) / 86_400_000)).toBe(10);
   });
 
@@ -75,6 +75,6 @@ describe.skipIf(!hasOpenssl())(`a company's certificates${needs(hasOpenssl(), 'o
     [['new'], ['issuing'], 'not of the authority'],
     [['server'], ['old-root'], 'both a server and a client'],
   ])('%j under %j are refused', (chain, roots, text) => {
-    expect(() => readCertificates(folderWith(chain, roots))).toThrow(text);
+    expect(() => new CertificateFiles(folderWith(chain, roots), silentLogger).current).toThrow(text);
   });
 });

@@ -158,6 +158,14 @@ test('a revoked intermediate ends its certificates, whatever chain their clients
   expect((await show(app, copy)).flaw()).toBe('revoked');
 });
 
+test.each(['node.key', 'doors.key'])('a broken %s holds back no revocation of a client', async (name) => {
+  const app = await make('app', { by: root, serial: '02' });
+  const open = await show(app);
+  put(name, 'broken');
+  reload(CLIENT_CRL_FILE, listOf('root', ['02']));
+  expect([open.flaw(), (await show(app)).flaw()]).toEqual(['revoked', 'revoked']);
+});
+
 test('a revoked intermediate cannot hide behind a copy that a client has signed', async () => {
   const middle = await make('middle', { by: root, serial: '02', extensions: AUTHORITY });
   const leaf = await make('leaf', { by: root, serial: '03' });

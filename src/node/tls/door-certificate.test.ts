@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -54,6 +54,21 @@ test("the doors take a certificate of their own while they serve, and the admin 
   expect(await verifiedBy(files, 'door')).toEqual(['public']);
   expect(await verifiedBy(files, 'admin')).toEqual(['own']);
   expect(files.current.expires).toEqual(new X509Certificate(readFileSync(pathOf('own', 'doors.crt'))).validToDate);
+});
+
+test.each(['doors.key', 'client-ca.crt'])('a broken %s holds back no revocation of a node', async (name) => {
+  give('crt');
+  give('key');
+  const [clock, files] = [new ManualClock(), new CertificateFiles(pathOf('own'), silentLogger)];
+  files.watch(clock);
+  const { key } = files.seal;
+  await makeCertificates({ folder: join(folder, 'own'), hosts: [HOST, '127.0.0.2'], days: 90 });
+  await makeCertificates({ folder: join(folder, 'own'), hosts: [HOST], revoke: ['127.0.0.2'], days: 90 });
+  writeFileSync(pathOf('own', name), 'broken');
+  clock.advance(2_000);
+  expect([...files.current.revocations.keys()]).toEqual(['127.0.0.2']);
+  expect(files.seal.key).not.toBe(key);
+  expect(await verifiedBy(files, 'door')).toEqual(['public']);
 });
 
 test('a missing key, and the key of another certificate, are named', () => {

@@ -15,7 +15,7 @@ import { koffi } from '../../base/link/linux.ts';
 import { type Acceptance, acceptTls } from '../../base/link/secure.ts';
 import type { Shown } from '../../base/link/shown.ts';
 import { TlsContext } from '../../base/link/tls-context.ts';
-import type { NodeCertificates } from './certificate-files.ts';
+import type { NodeCertificates } from './certificate-folder.ts';
 import { certificateOf } from './client-authority.ts';
 import { ALGORITHM } from './issuing.ts';
 import { TlsNetwork } from './peer-network.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { ManualClock } from '../../cluster/transport/world.test-support.ts';
-import { CertificateFiles, readCertificates } from './certificate-files.ts';
+import { CertificateFiles } from './certificate-files.ts';
 import { makeCertificates } from './make-certificates.ts';
 import { TlsNetwork } from './peer-network.ts';
 
@@ -85,10 +85,10 @@ test('a network reads its key once for all that it dials, and again when it is r
 });
 
 test('an authority near its end is prolonged, and nodes that have the old one trust the new certificates', async () => {
-  const old = new X509Certificate(readCertificates(join(folder, 'a')).ca);
+  const old = new X509Certificate(new CertificateFiles(join(folder, 'a'), silentLogger).current.ca);
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 3_640 * DAY_MS });
   await makeCertificates({ folder, hosts: ['a'], days: 90 });
-  const { certificate, expires } = readCertificates(join(folder, 'a'));
+  const { certificate, expires } = new CertificateFiles(join(folder, 'a'), silentLogger).current;
   expect(Math.round((expires.getTime() - Date.now()) / DAY_MS)).toBe(90);
   const renewed = new X509Certificate(certificate);
   expect(renewed.checkIssued(old) && renewed.verify(old.publicKey)).toBe(true);

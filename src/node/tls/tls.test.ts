@@ -9,7 +9,7 @@ import { hasOpenssl } from '../../../test/support/probes.ts';
 import { needs } from '../../../test/support/programs.ts';
 import { silentLogger } from '../../base/log.ts';
 import { ManualClock } from '../../cluster/transport/world.test-support.ts';
-import { CertificateFiles, readCertificates } from './certificate-files.ts';
+import { CertificateFiles } from './certificate-files.ts';
 import { doorServerFactory } from './door-server.ts';
 import { makeCertificates } from './make-certificates.ts';
 
@@ -60,7 +60,7 @@ function answer(socket: Socket | TLSSocket, text: string): Promise<string> {
 }
 
 function tls(port: number, options: object = {}): TLSSocket {
-  return tlsConnect({ host: '127.0.0.1', port, ca: readCertificates(node).ca, ...options });
+  return tlsConnect({ host: '127.0.0.1', port, ca: new CertificateFiles(node, silentLogger).current.ca, ...options });
 }
 
 describe('certificates', () => {
@@ -79,9 +79,9 @@ describe('certificates', () => {
   );
 
   test('a second call keeps the authority and its secret, and adds nodes', async () => {
-    const before = readCertificates(node);
+    const before = new CertificateFiles(node, silentLogger).current;
     await makeCertificates({ folder, hosts: ['10.0.0.9'], days: 30 });
-    const added = readCertificates(join(folder, '10.0.0.9'));
+    const added = new CertificateFiles(join(folder, '10.0.0.9'), silentLogger).current;
     expect(added.ca.equals(before.ca)).toBe(true);
     expect(added.peersKey.equals(before.peersKey)).toBe(true);
     expect(existsSync(join(node, 'node.crt'))).toBe(true);
@@ -97,7 +97,7 @@ describe('certificates', () => {
       rmSync(broken, { recursive: true });
       cpSync(node, broken, { recursive: true });
       change();
-      return () => readCertificates(broken);
+      return () => new CertificateFiles(broken, silentLogger).current;
     };
     const from = (name: string) => () => cpSync(join(other, '127.0.0.1', name), join(broken, name));
     expect(attempt(from('ca.crt'))).toThrow(/node\.crt is not of the authority in ca\.crt/);
@@ -105,7 +105,7 @@ describe('certificates', () => {
     expect(attempt(() => rmSync(join(broken, 'node.key')))).toThrow(/cannot read .*node\.key/);
     expect(attempt(() => writeFileSync(join(broken, 'ca.crt'), 'nonsense'))).toThrow(/ca\.crt is not a certificate/);
     expect(attempt(() => writeFileSync(join(broken, 'peers.key'), '12'))).toThrow(/64 hexadecimal digits/);
-    expect(() => readCertificates(join(expired, '127.0.0.1'))).toThrow(/expired on/);
+    expect(() => new CertificateFiles(join(expired, '127.0.0.1'), silentLogger).current).toThrow(/expired on/);
     for (const path of [broken, other, expired]) rmSync(path, { recursive: true });
   });
 });
@@ -151,7 +151,7 @@ describe('a door', () => {
     const files = new CertificateFiles(place, silentLogger);
     files.watch(clock);
     const serialOf = async (port: number): Promise<string> => {
-      const socket = tlsConnect({ host: '127.0.0.1', port, ca: readCertificates(place).ca });
+      const socket = tlsConnect({ host: '127.0.0.1', port, ca: new CertificateFiles(place, silentLogger).current.ca });
       socket.on('error', () => undefined);
       await new Promise((resolve) => socket.once('secureConnect', resolve));
       const { serialNumber } = socket.getPeerCertificate();
@@ -167,7 +167,7 @@ describe('a door', () => {
       const good = files.current;
       writeFileSync(join(place, 'node.key'), 'nonsense');
       clock.advance(2_001);
-      expect(files.current).toBe(good);
+      expect(files.current).toEqual(good);
     });
     files.stop();
     rmSync(own, { recursive: true });

@@ -12,7 +12,7 @@ import type { Network } from '../../base/network.ts';
 import { ClusterSecret, type SecretCopy } from '../../cluster/transport/cluster-secret.ts';
 import { type PeerGate, ProvingNetwork } from '../../cluster/transport/proving-network.ts';
 import { listenOn, RealNetwork, remoteOf, SocketConnection } from '../system/real-network.ts';
-import type { NodeCertificates } from './certificate-files.ts';
+import type { NodeCertificates } from './certificate-folder.ts';
 import { HANDSHAKE_TIMEOUT_MS, TLS_HANDSHAKE } from './door-server.ts';
 import { type CertificateSource, TlsNetwork } from './peer-network.ts';
 
