@@ -108,6 +108,7 @@ function readOfNode(folder: string, defaultPeersKey: () => string): CertificateP
       );
   }
   checkPair(folder, 'node', own, key, 'Take both from the same `folkmoot cert`.');
+  checkWithOpenSsl(folder, 'node.crt', { certificate, key }, 'Put the certificate and its intermediates there as PEM.');
   if (!isOfNode(own.toLegacyObject())) {
     throw unusable(
       `${join(folder, 'node.crt')} is not the certificate of a node`,
@@ -142,11 +143,7 @@ function readOfDoors(folder: string): CertificateParts['doors'] {
   const [certificate, key] = DOOR_FILES.map((name) => readIn(folder, name, cure)) as [Buffer, Buffer];
   const [own] = parseCertificates(folder, 'doors.crt', certificate) as [X509Certificate];
   checkPair(folder, 'doors', own, key, cure);
-  try {
-    createSecureContext({ cert: certificate, key });
-  } catch (error) {
-    throw unusable(`OpenSSL refuses ${join(folder, 'doors.crt')}: ${messageOf(error)}`, cure, error);
-  }
+  checkWithOpenSsl(folder, 'doors.crt', { certificate, key }, cure);
   return { certificate, key, expires: own.validToDate };
 }
 
@@ -159,6 +156,15 @@ function checkPair(folder: string, name: string, own: X509Certificate, key: Buff
     throw unusable(`${path} is not a private key: ${messageOf(error)}`, cure);
   }
   if (!isPair) throw unusable(`${path} does not belong to ${name}.crt`, cure);
+}
+
+/** It refuses more than the parser does: DER, a chain that is cut short, a weak key. */
+function checkWithOpenSsl(folder: string, name: string, { certificate, key }: KeyPair, cure: string): void {
+  try {
+    createSecureContext({ cert: certificate, key });
+  } catch (error) {
+    throw unusable(`OpenSSL refuses ${join(folder, name)}: ${messageOf(error)}`, cure, error);
+  }
 }
 
 function readClientAuthority(folder: string): ClientAuthority | null {

@@ -166,6 +166,14 @@ test.each(['node.key', 'doors.key'])('a broken %s holds back no revocation of a 
   expect([open.flaw(), (await show(app)).flaw()]).toEqual(['revoked', 'revoked']);
 });
 
+test('a node.crt that only OpenSSL refuses holds back no revocation of a client', async () => {
+  const app = await make('app', { by: root, serial: '02' });
+  const open = await show(app);
+  put('node.crt', new X509Certificate(readFileSync(join(folder, '127.0.0.1', 'node.crt'))).raw);
+  reload(CLIENT_CRL_FILE, listOf('root', ['02']));
+  expect([open.flaw(), (await show(app)).flaw()]).toEqual(['revoked', 'revoked']);
+});
+
 test('a revoked intermediate cannot hide behind a copy that a client has signed', async () => {
   const middle = await make('middle', { by: root, serial: '02', extensions: AUTHORITY });
   const leaf = await make('leaf', { by: root, serial: '03' });
