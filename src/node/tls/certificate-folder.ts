@@ -12,7 +12,8 @@ import { isRevoked, REVOKED_FILE, type Revocations, readRevocations } from './re
 
 /** Optional: what the doors show in place of the node's certificate. */
 const DOOR_FILES = ['doors.crt', 'doors.key'] as const;
-const NODE_FILES = ['ca.crt', 'node.crt', 'node.key', 'peers.key', REVOKED_FILE];
+const REQUIRED_FILES = ['ca.crt', 'node.crt', 'node.key'];
+const NODE_FILES = [...REQUIRED_FILES, 'peers.key', REVOKED_FILE];
 export const FILE_NAMES = [...NODE_FILES, ...DOOR_FILES, CLIENT_CA_FILE, CLIENT_CRL_FILE];
 const SERVER_AND_CLIENT = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 
@@ -64,10 +65,15 @@ export function rereadParts(
       return kept;
     }
   };
+  const has = (name: string): boolean => existsSync(join(folder, name));
+  // Otherwise the folder is being replaced, or cannot be entered, and a file that it lacks has not been removed on purpose.
+  const isWhole = REQUIRED_FILES.every(has);
+  const rereadOptional = <T>(names: readonly string[], read: (folder: string) => T, kept: T): T =>
+    isWhole || names.every(has) ? readOr(() => read(folder), kept) : kept;
   const parts = {
     node: readOr(() => readOfNode(folder, defaultPeersKey), inUse.node),
-    doors: readOr(() => readOfDoors(folder), inUse.doors),
-    clientAuthority: readOr(() => readClientAuthority(folder), inUse.clientAuthority),
+    doors: rereadOptional(DOOR_FILES, readOfDoors, inUse.doors),
+    clientAuthority: rereadOptional([CLIENT_CA_FILE, CLIENT_CRL_FILE], readClientAuthority, inUse.clientAuthority),
   };
   return { parts, errors };
 }

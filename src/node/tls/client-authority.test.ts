@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { KeyObject, webcrypto, X509Certificate } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -172,6 +172,22 @@ test('a node.crt that only OpenSSL refuses holds back no revocation of a client'
   put('node.crt', new X509Certificate(readFileSync(join(folder, '127.0.0.1', 'node.crt'))).raw);
   reload(CLIENT_CRL_FILE, listOf('root', ['02']));
   expect([open.flaw(), (await show(app)).flaw()]).toEqual(['revoked', 'revoked']);
+});
+
+test('a folder that is away for a moment ends no session', async () => {
+  const open = await show(await make('app', { by: root, serial: '02' }));
+  renameSync(join(folder, '127.0.0.1'), join(folder, 'old'));
+  clock.advance(2_000);
+  expect(open.flaw()).toBeNull();
+});
+
+test('a folder that is filled anew, file by file, lets no revoked client in', async () => {
+  const app = await make('app', { by: root, serial: '02' });
+  reload(CLIENT_CRL_FILE, listOf('root', ['02']));
+  renameSync(join(folder, '127.0.0.1'), join(folder, 'old'));
+  mkdirSync(join(folder, '127.0.0.1'));
+  reload(CLIENT_CA_FILE, pemOf(root));
+  expect((await show(app)).flaw()).toBe('revoked');
 });
 
 test('a revoked intermediate cannot hide behind a copy that a client has signed', async () => {

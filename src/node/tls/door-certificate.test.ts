@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -69,6 +69,20 @@ test.each(['doors.key', 'client-ca.crt'])('a broken %s holds back no revocation 
   expect([...files.current.revocations.keys()]).toEqual(['127.0.0.2']);
   expect(files.seal.key).not.toBe(key);
   expect(await verifiedBy(files, 'door')).toEqual(['public']);
+});
+
+test('the doors keep their certificate while the folder is away, and lose it when its files are removed', async () => {
+  give('crt');
+  give('key');
+  const [clock, files] = [new ManualClock(), new CertificateFiles(pathOf('own'), silentLogger)];
+  files.watch(clock);
+  renameSync(pathOf('own'), join(folder, 'away'));
+  clock.advance(2_000);
+  renameSync(join(folder, 'away'), pathOf('own'));
+  expect(await verifiedBy(files, 'door')).toEqual(['public']);
+  for (const name of ['doors.crt', 'doors.key']) rmSync(pathOf('own', name));
+  clock.advance(2_000);
+  expect(await verifiedBy(files, 'door')).toEqual(['own']);
 });
 
 test('a missing key, and the key of another certificate, are named', () => {
