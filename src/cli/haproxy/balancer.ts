@@ -101,7 +101,7 @@ function checkHiddenClients(balancer: Balancer, trustsOwnMachine: boolean): void
   if (trustsOwnMachine) {
     throw invalid(
       `this cluster has no logins, or well-known ones, and ${bind} could open it to other machines`,
-      'Give a loopback address as --bind. Or close the cluster first: start a node with --superuser, and change the well-known passwords.',
+      'Give a loopback address as --bind. Or close the cluster first: start a node with --superuser, change the well-known passwords, and set one for the Redis user "default".',
     );
   }
 }

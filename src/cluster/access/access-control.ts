@@ -38,6 +38,8 @@ import { withConsequences } from './role-invariants.ts';
 import { isPasswordOf, makeVerifier, type ScramVerifier } from './scram.ts';
 import { SqlRevocations } from './sql-revocations.ts';
 import {
+  hasWellKnownPassword,
+  isFirstDefaultUser,
   isWellKnownPassword,
   NO_LOGINS_TEXT,
   type Openness,
@@ -108,7 +110,10 @@ export class AccessControl {
 
   /** Whether being on this machine is enough to get in, and others have to show more. */
   get trustsOwnMachine(): boolean {
-    return this.openness !== 'closed' && this.#options.servesEverybody !== true;
+    if (this.#options.servesEverybody === true) return false;
+    // `openness` looks only at superusers without a rule.
+    const isWellKnown = (role: Role): boolean => role.login && (hasWellKnownPassword(role) || isFirstDefaultUser(role));
+    return !this.isRequired || this.roles.values().some(isWellKnown);
   }
 
   /** Whether a client has to have a login that is not well known. */

@@ -50,6 +50,22 @@ test('a cluster is closed when the last well-known password has changed', async 
   expect(access.openness).toBe('closed');
 });
 
+test.each([...LOCAL_SUPERUSERS, 'default'])('the own machine is trusted until %s has changed too', async (last) => {
+  for (const name of [...[...LOCAL_SUPERUSERS, 'default'].filter((each) => each !== last), last]) {
+    expect(access.trustsOwnMachine).toBe(true);
+    await changeUser(access, { do: 'passwd', name, verifier: verifierText(await makeVerifier('new')) });
+  }
+  expect(access.trustsOwnMachine).toBe(false);
+});
+
+test('a rule by address does not end the trust in a well-known password', async () => {
+  await access.change((roles) =>
+    [...roles].map(([name, before]) => ({ name, before, after: { ...before, networks: ['10.0.0.0/24'] } })),
+  );
+  expect(await access.authenticate('postgres', 'postgres', { address: '10.0.0.1' })).toMatchObject({ login: true });
+  expect(access.trustsOwnMachine).toBe(true);
+});
+
 test('the first real superuser is added once', async () => {
   await addFirstSuperuser(access, 'postgres', await makeVerifier('first'));
   expect(lacksSuperuser(access)).toBe(false);
