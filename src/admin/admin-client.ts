@@ -15,6 +15,7 @@ import { founderProofOf } from '../cluster/transport/cluster-secret.ts';
 import type { FirstAccess, StoreStatus } from './admin-source.ts';
 import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
+import { notFormed } from './not-formed.ts';
 import type { DrainReport, PlanReport, Proposal } from './plan-report.ts';
 import { BINARY_TYPE } from './route.ts';
 
@@ -65,6 +66,13 @@ export class AdminClient {
 
   async status(): Promise<ClusterStatus> {
     return (await this.call('GET', '/api/status')) as ClusterStatus;
+  }
+
+  /** For commands that would take the empty status of a waiting node for that of a cluster. */
+  async formedStatus(): Promise<ClusterStatus> {
+    const status = await this.status();
+    if (status.clusterId === '') throw notFormed();
+    return status;
   }
 
   /** True when every door of the node serves; false when it does not or cannot be reached. */

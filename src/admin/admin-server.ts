@@ -19,6 +19,8 @@ import type { AdminSource } from './admin-source.ts';
 import { TOKEN_FILE_HEADER } from './admin-token.ts';
 import { auditedArguments, isAudited } from './audited-request.ts';
 import { isBrowser, isOwnName } from './browsers.ts';
+import { notFormed } from './not-formed.ts';
+import { needsCluster } from './route.ts';
 import { findRoute, type Route, type RouteRequest } from './routes.ts';
 
 export interface AdminServerOptions extends AdminPolicy {
@@ -167,6 +169,7 @@ export class AdminServer {
         'It exists for tests: start the node with --faults.',
       );
     }
+    if (needsCluster(found.route) && this.#options.users.posture() === 'unformed') throw notFormed();
     return found;
   }
 }

@@ -7,6 +7,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
     method: 'POST',
     access: 'owner',
     path: '/api/backup/:request',
+    beforeForming: true,
     summary: 'Used by `folkmoot backup` and `restore`. Binary, and not meant for other programs.',
     binary_bytes_max: MESSAGE_BYTES_MAX,
     answer: async (source, { parameters, bytes = NO_DATA }) => ({

@@ -110,6 +110,7 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     method: 'GET',
     access: 'owner',
     path: '/api/console/causes',
+    beforeForming: true,
     summary: 'Hot keys, slow requests, long SQL transactions and clients.',
     answer: async (source) => json(200, await source.console.causes()),
   },

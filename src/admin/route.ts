@@ -52,9 +52,16 @@ export interface Route {
   /** It changes nothing and is needed in an outage: a node that cannot confirm the users goes by those that it has stored. */
   readonly withoutQuorum?: true;
   readonly faultInjection?: true;
+  /** It is for superusers, and yet works on a node that waits for its cluster. */
+  readonly beforeForming?: true;
   /** Its body is not JSON, and may be this long. */
   readonly binary_bytes_max?: number;
   answer(source: AdminSource, request: RouteRequest): RouteReply | Promise<RouteReply>;
+}
+
+/** Whether it manages a cluster, and so has no true answer on a node that belongs to none. */
+export function needsCluster({ access, beforeForming, faultInjection }: Route): boolean {
+  return (access === 'superuser' || access === 'owner') && !beforeForming && !faultInjection;
 }
 
 /** A user who is no superuser. Who got in without logging in is trusted, or asks a cluster without users. */

@@ -113,6 +113,7 @@ export const ROUTES: readonly Route[] = [
     method: 'POST',
     access: 'superuser',
     path: '/api/init',
+    beforeForming: true,
     summary:
       '`{"auth": "auto", "superuser": {"name": ..., "verifier": "SCRAM-SHA-256$..."}}`, or `{}`: forms the cluster, once in its life. `"redisKeys"` is as `--redis-keys`.',
     answer: async (source, { body }) => {
@@ -130,6 +131,7 @@ export const ROUTES: readonly Route[] = [
     method: 'POST',
     access: 'superuser',
     path: '/api/drain',
+    beforeForming: true,
     summary:
       'Hands the leadership of this node over; it leads nothing until `{"undo": true}`, or until it is started again. Refused when no other node can lead, or a switchover would be refused. With `{"force": true}` that switchover is forced. The answer has its `warnings`.',
     answer: (source, { body }) =>

@@ -14,6 +14,7 @@ export const STORE_ROUTES: readonly Route[] = [
     method: 'POST',
     access: 'superuser',
     path: '/api/store/compact',
+    beforeForming: true,
     summary: 'Begins to rewrite the store of this node without deleted and overwritten data, while the node serves.',
     answer: (source) => {
       source.store.compact();

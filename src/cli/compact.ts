@@ -20,7 +20,7 @@ export const compactCommand: Command = {
   argument: { name: 'node', description: 'id, name or host of the node', isOptional: true },
   async run({ options, argument, print }) {
     const client = adminClient(options);
-    const status = await client.status();
+    const status = await client.formedStatus();
     const nodes = argument === '' ? status.nodes : meantBy(status.nodes, findNode(status, argument).id);
     for (const node of nodes) {
       const target = node.id === status.self ? client : adminClientOf(options, node);

@@ -15,7 +15,7 @@ export const drainCommand: Command = {
   argument: { name: 'node', description: 'id, name or host of the node' },
   async run({ options, argument, print }) {
     const client = adminClient(options);
-    const status = await client.status();
+    const status = await client.formedStatus();
     const node = findNode(status, argument);
     // Where the node was asked, it can be reached; the announced address may be one for the other side of a port mapping.
     const target = node.id === status.self ? client : adminClientOf(options, node);

@@ -42,7 +42,7 @@ export async function groups(client: AdminClient, [action]: readonly string[], c
   if (action !== undefined)
     throw new FolkmootError('OPTION_INVALID', `"${action}" is not known`, 'Run folkmoot pg groups, or pg groups add.');
   const { options, print } = context;
-  const status = await client.status();
+  const status = await client.formedStatus();
   chosenGroup(status);
   const all = postgresGroupsOf(status);
   const move = status.postgresMove;

@@ -16,7 +16,7 @@ const REPORT_MS = 5_000;
 const WAIT_MS = 300_000;
 
 export async function restart(client: AdminClient, _words: readonly string[], context: CommandContext) {
-  const status = await client.status();
+  const status = await client.formedStatus();
   const chosen = chosenGroup(status, context.options.group);
   const all = postgresGroupsOf(status);
   for (const { id } of context.given.has('group') ? [chosen] : all) {

@@ -25,7 +25,7 @@ export async function upgrade(
   );
   for (;;) {
     await pause(LOOK_MS);
-    const group = chosenGroup(await client.status(), options.group);
+    const group = chosenGroup(await client.formedStatus(), options.group);
     if (group.epoch < epoch || group.availability !== 'serving') continue;
     if (group.version === version) break;
     const reason = group.upgrade?.problem || 'the server that was being upgraded was lost';

@@ -73,7 +73,7 @@ export const pgCommand: CommandGroup = {
 };
 
 async function showStatus(client: AdminClient, _words: readonly string[], { options, given, print }: CommandContext) {
-  const status = await client.status();
+  const status = await client.formedStatus();
   const chosen = chosenGroup(status, options.group);
   const all = postgresGroupsOf(status);
   const shown = given.has('group') || options.json ? [chosen] : all;
@@ -149,7 +149,7 @@ async function readers(client: AdminClient, [wanted = '']: readonly string[], { 
 
 async function switchOver(client: AdminClient, [wanted]: readonly string[], context: CommandContext) {
   const { options, print } = context;
-  const status = await client.status();
+  const status = await client.formedStatus();
   const target = wanted === undefined ? undefined : findNode(status, wanted).id;
   const body = { node: target, group: options.group };
   const { primary } = await requestPlanned<{ primary: number }>(client, 'switchover', body, context);
@@ -158,7 +158,7 @@ async function switchOver(client: AdminClient, [wanted]: readonly string[], cont
 }
 
 async function reinit(client: AdminClient, [wanted = '']: readonly string[], { options, print }: CommandContext) {
-  const node = findNode(await client.status(), wanted);
+  const node = findNode(await client.formedStatus(), wanted);
   await client.call('POST', '/api/postgres/reinit', { node: node.id, group: options.group });
   print(`${node.name} gets a new copy of the data; see folkmoot pg status`);
   return ExitCode.ok;
@@ -190,7 +190,7 @@ async function change(client: AdminClient, name: string, value: string | null, {
 
 /** Asked twice: what it would do is said first, and then it has to be asked for in so many words, for that epoch. */
 async function override(client: AdminClient, [epoch, words]: readonly string[], { options, print }: CommandContext) {
-  const status = await client.status();
+  const status = await client.formedStatus();
   const group = chosenGroup(status, options.group);
   if (epoch === undefined) {
     for (const line of cutOffLines(status)) print(line);

@@ -28,7 +28,7 @@ export const removeCommand: SingleCommand = {
   argument: { name: 'node', description: 'id, name or host of the node' },
   async run({ options, argument, print }) {
     const client = adminClient(options);
-    const status = await client.status();
+    const status = await client.formedStatus();
     const node = findNode(status, argument);
     const asked = isPartOf(status, node, status.self) ? otherThan(status, node, options) : client;
     const isForced = options['give-up-postgres'];

@@ -17,7 +17,7 @@ export const tabletsCommand: Command = {
   async run(context) {
     const { options, words, print } = context;
     if (words.length > 0) return reshape(context);
-    const status = await adminClient(options).status();
+    const status = await adminClient(options).formedStatus();
     if (options.json) {
       const { clusterId, tablets, underReplicated } = status;
       print(JSON.stringify({ clusterId, tablets, underReplicated }, undefined, 2));

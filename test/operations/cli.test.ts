@@ -220,6 +220,25 @@ describe('folkmoot start', () => {
     const admin = `--admin-port=${ports.admin}`;
     const waiting = await folkmoot('status', admin);
     expect(waiting.stdout).toContain('not formed yet');
+    for (const line of [
+      'user list',
+      'user networks admin 10.0.0.0/24',
+      'pg status',
+      'pg groups',
+      'pg set work_mem 8MB',
+      'pg switchover',
+      'redis reset timeout',
+      'drain node-2',
+      'remove node-2',
+      'compact',
+      'tablets',
+      'replication-factor 3',
+      'backup --now',
+      'standby status',
+    ]) {
+      const stderr = expect.stringMatching(/belongs to no formed cluster\n.*folkmoot init/);
+      expect.soft(await folkmoot(...line.split(' '), admin), line).toMatchObject({ code: 1, stdout: '', stderr });
+    }
 
     const config = join(folder, 'node.json');
     await writeFile(config, JSON.stringify({ listen: '127.0.0.1', 'admin-port': ports.admin, superuser: 'unread' }));

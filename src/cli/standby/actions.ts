@@ -28,7 +28,7 @@ import { standbyLines } from './standby-lines.ts';
 import { standbyTargetOf } from './standby-target.ts';
 
 export async function showStandby({ options, print }: CommandContext): Promise<ExitCode> {
-  const status = await adminClient(options).status();
+  const status = await adminClient(options).formedStatus();
   const health = status.standby ?? standbyHealth(FIRST_PRIMARY, undefined, 0);
   if (options.json) print(JSON.stringify(health, undefined, 2));
   else for (const line of [...cutOffLines(status), ...standbyLines(health)]) print(line);
