@@ -20,9 +20,9 @@ test('the status says why it does not serve, who is how far, and what was overri
   expect(groupLines(GROUP)).toEqual([
     'PostgreSQL: unavailable: 1 of 3 servers are alive and 2 are needed; epoch 8',
     '',
-    'id  name    role     replayed     behind  doing',
-    '1   node-1  DEAD          0/0  1,048,576',
-    '2   node-2  standby  0/100000          0  following',
+    'id  name    role     replayed  behind  doing',
+    '1   node-1  DEAD            ?       ?',
+    '2   node-2  standby  0/100000       0  following',
     'set work_mem = 64MB',
     'overridden 1970-01-01T00:00:00.000Z in epoch 5, with nodes 2, 3 alone',
   ]);

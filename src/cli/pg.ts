@@ -88,13 +88,15 @@ async function showStatus(client: AdminClient, _words: readonly string[], { opti
   return shown.every(({ availability }) => availability === 'serving') ? ExitCode.ok : ExitCode.failed;
 }
 
+/** What the status has for a server that has not said how far it is. */
+const NO_POSITION = '0/0';
+
 export function groupLines(group: PostgresStatus, which = '', absence = 'DEAD'): string[] {
   const rows = group.servers.map(({ node, name, role, alive, replayed, lag_bytes, note }) => [
     String(node),
     name,
     alive ? role : absence,
-    replayed,
-    count(lag_bytes),
+    ...(replayed === NO_POSITION ? ['?', '?'] : [replayed, count(lag_bytes)]),
     note,
   ]);
   const columns = [left('id'), left('name'), left('role'), right('replayed'), right('behind'), left('doing')];

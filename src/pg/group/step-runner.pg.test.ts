@@ -34,6 +34,7 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
     record = JSON.parse(JSON.stringify(after)) as GroupRecord;
     member.wake();
   }
+  const notes = new Set<string>();
 
   beforeEach(async () => {
     server = await rig.server('one');
@@ -68,10 +69,19 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
       hasFollowed: () => undefined,
     });
     member.wake();
-    await until(() => record.phase === 'serving' && member.report().note === 'serving');
+    notes.clear();
+    await until(() => {
+      const { note } = member.report();
+      notes.add(note);
+      return record.phase === 'serving' && note === 'serving';
+    });
   }, PATIENCE.timeout);
 
   afterEach(() => member.stop());
+
+  test('has told in plain words what it was doing', () => {
+    expect([...notes]).toContain('creating the database');
+  });
 
   const reloads = async (): Promise<number> => {
     const log = await readFile(join(rig.folder, 'one', 'postgres.log'), 'utf8');

@@ -19,6 +19,7 @@ import { isFinal, isWitness, mayJoin, nextStep, type Step, takesPart, whyFenceNo
 import { RebuildSteps } from './standbys/rebuild-steps.ts';
 import { StandbySteps } from './standbys/standby-steps.ts';
 import type { StepRunnerOptions } from './step-runner-options.ts';
+import { doingOf } from './step-words.ts';
 
 const TICK_MS = 25;
 const REPORT_MS = 100;
@@ -110,7 +111,7 @@ export class StepRunner {
   report(): MemberReport {
     const { server, self } = this.#options;
     const record = this.#options.record();
-    const doing = this.#step.do === 'nothing' ? this.#step.why : nameOf(this.#step);
+    const doing = doingOf(this.#step);
     return {
       role: this.#role(record),
       replayed: String(this.#replayed),
