@@ -91,10 +91,11 @@ export class AdminClient {
     return reply.bytes.toString('utf8');
   }
 
-  /** What `/readyz/cluster` tells everybody. */
-  async clusterProblems(): Promise<readonly string[]> {
-    const reply = await this.#exchange('GET', '/readyz/cluster', undefined);
-    return (this.#parse({ ...reply, status: 200 }, 'GET /readyz/cluster') as Partial<HealthReport>).reasons ?? [];
+  /** What the probe of the node or of the cluster tells everybody. */
+  async problemsOf(subject: 'node' | 'cluster'): Promise<readonly string[]> {
+    const path = `/readyz/${subject}`;
+    const reply = await this.#exchange('GET', path, undefined);
+    return (this.#parse({ ...reply, status: 200 }, `GET ${path}`) as Partial<HealthReport>).reasons ?? [];
   }
 
   /** `peerSecret`: what a waiting node asks of a caller on another machine. */

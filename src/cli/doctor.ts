@@ -26,7 +26,7 @@ async function askForReport(client: AdminClient): Promise<DoctorReport> {
   } catch (error) {
     const { code } = describeError(error);
     if (code !== 'NOT_READY') throw error;
-    const reasons = await client.clusterProblems();
+    const reasons = await client.problemsOf('cluster');
     const finding: Finding = {
       code: 'login-unavailable',
       severity: 'error',

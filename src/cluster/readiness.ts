@@ -7,6 +7,7 @@ import { isSameNode } from './membership/administration.ts';
 import type { Self } from './membership/cluster-options.ts';
 import { METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
 import { rebuildingNodes } from './metadata/tablet-record.ts';
+import { whyNoTablets } from './placement/forming.ts';
 import { voterCount } from './placement/voters.ts';
 import type { LeaderTable } from './routing/leader-table.ts';
 import type { NodeId, TabletId } from './view.ts';
@@ -66,7 +67,8 @@ export class Readiness {
     const { metadata, node, self, host, mayServe } = this.#options;
     const { nodes, tablets } = metadata();
     const record = nodes.get(node());
-    if (record === undefined || tablets.size === 0) return ['this node has not joined a formed cluster yet'];
+    if (record === undefined) return ['this node has not joined a formed cluster yet'];
+    if (tablets.size === 0) return [whyNoTablets(metadata())];
     // Once is enough: lag under load must not take one node after the other from a load balancer.
     const replicas = [...(host()?.all() ?? [])];
     this.#hasCaughtUp ||= mayServe() && replicas.every((tablet) => tablet.hasCaughtUp);

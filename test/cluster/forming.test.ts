@@ -25,7 +25,7 @@ async function waitingNodes(...started: number[]) {
   const commands = await Promise.all(started.map(start));
   const init = (node: number) => (admins[node] as AdminClient).init({ auth: 'off' }).catch((error) => error);
   const clusterIds = async () => new Set(await Promise.all(admins.map(async (a) => (await a.status()).clusterId)));
-  return { commands, start, init, clusterIds };
+  return { admins, commands, start, init, clusterIds };
 }
 
 test('init on several machines at once forms one cluster', async () => {
@@ -41,10 +41,13 @@ test('init on several machines at once forms one cluster', async () => {
 });
 
 test('init forms nothing without a majority of --join, and can then be run on another node', async () => {
-  const { start, init, clusterIds } = await waitingNodes(0);
+  const { admins, start, init, clusterIds } = await waitingNodes(0);
   expect(await init(0)).toMatchObject({ code: 'UNAVAILABLE', message: expect.stringContaining('majority') });
   await start(1);
   const { clusterId } = await init(1);
+  await expect
+    .poll(() => admins[1]?.problemsOf('node'), POLL)
+    .toEqual(['the new cluster waits for all nodes of --join, and has 2 of 3']);
   await start(2);
   await expect.poll(clusterIds, POLL).toEqual(new Set([clusterId]));
 });

@@ -45,7 +45,7 @@ describe.skipIf(!hasPostgres)(
       await expect.poll(() => warningsOf(first), POLL).toEqual({ 'zone-majority': expect.stringMatching(stopsAll) });
       expect((await command(first, 'status')).stdout).toContain('AT RISK: the loss of the zone "a" would stop');
       // With two zones nothing better is possible.
-      await expect.poll(() => adminOf(first).clusterProblems(), POLL).toEqual([]);
+      await expect.poll(() => adminOf(first).problemsOf('cluster'), POLL).toEqual([]);
 
       await cluster.addNode();
       await untilGroup(

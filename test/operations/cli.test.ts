@@ -244,6 +244,7 @@ describe('folkmoot start', () => {
     await writeFile(config, JSON.stringify({ listen: '127.0.0.1', 'admin-port': ports.admin, superuser: 'unread' }));
     const init = await folkmoot('init', `--config=${config}`);
     expect(init).toMatchObject({ code: 0, stderr: '' });
+    expect((await fetch(`http://127.0.0.1:${ports.admin}/readyz/node`)).status).toBe(200);
     await Promise.all(nodes.map((node) => node.ready()));
     const { clusterId } = await status();
     expect(init.stdout).toContain(clusterId);

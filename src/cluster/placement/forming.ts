@@ -15,6 +15,14 @@ export function isReadyForTablets({ cluster, nodes, tablets }: Metadata, quiet_m
   return areAllThere || quiet_ms >= PROCESS_PATIENCE_MS;
 }
 
+/** Why a new cluster has no tablets yet. */
+export function whyNoTablets({ cluster, nodes }: Metadata): string {
+  const [joined, wanted] = [[...byMachine(nodes.values())].length, cluster?.initialNodes ?? 0];
+  return joined < wanted
+    ? `the new cluster waits for all nodes of --join, and has ${joined} of ${wanted}`
+    : 'the new cluster has not made its tablets yet';
+}
+
 /** The founder knew only the number of machines. `isCountChosen`: an operator has said how many tablets there are to be. */
 export function withInitialProcesses(
   cluster: ClusterRecord,
