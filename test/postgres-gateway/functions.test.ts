@@ -343,7 +343,8 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     expect(pinned()).toBe(1);
   });
 
-  const SET_BOTH = "set_config('app.tenant', 'b', false) || set_config('search_path', 'b', false)";
+  // Not search_path, whose changes PostgreSQL reports from version 18 on.
+  const SET_BOTH = "set_config('app.tenant', 'b', false) || set_config('lock_timeout', '9min', false)";
   const UNSEEN_SETTERS = [
     ['a view', `CREATE VIEW v AS SELECT ${SET_BOTH}`, 'TABLE v'],
     ['a default', `CREATE TABLE t (n text DEFAULT ${SET_BOTH})`, 'INSERT INTO t DEFAULT VALUES'],
@@ -363,8 +364,8 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     onTestFinished(() => work.mockRestore());
     for (let count = 0; count < 3; count += 1) await one.ask(ask(call));
     expect(work.mock.calls.filter(([sql]) => sql.includes('catalog.pg_settings'))).toEqual([]);
-    const both = `SELECT (${TENANT}) || current_setting('search_path')`;
-    expect([await other.value(both), await one.value(both)]).toEqual(['"$user", public', 'bb']);
+    const both = `SELECT (${TENANT}) || current_setting('lock_timeout')`;
+    expect([await other.value(both), await one.value(both)]).toEqual(['0', 'b9min']);
     expect(pinned()).toBe(0);
   });
 

@@ -550,11 +550,12 @@ describe.skipIf(!hasPostgres)(`the limits of a gateway${needsPostgres}`, () => {
 
     test.each(['app.huge', 'search_path'])('leave a value of %s that is far too long in its backend', async (name) => {
       const [client, other] = await openTwo();
-      expect(await run(client, `SELECT set_config('${name}', repeat('x', 100000), false)`)).toBe('12DCZ');
+      // From version 18 on, PostgreSQL reports a new search_path.
+      expect(await run(client, `SELECT set_config('${name}', repeat('x', 100000), false)`)).toMatch(/^12DCS?Z$/);
       expect(await run(client, 'SET app.more = 1')).toBe(REFUSED);
       expect(await run(other, hasLength(name, 100_000))).toBe(DONE);
       expect(await run(client, hasLength(name, 100_000))).toBe('12DCZ');
-      expect(await client.ask(ask('DISCARD ALL'))).toBe('CZ');
+      expect(await client.ask(ask('DISCARD ALL'))).toMatch(/^CS?Z$/);
       expect(await run(client, 'SET app.more = 1')).toBe(DONE);
     });
 
