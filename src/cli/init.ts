@@ -25,9 +25,12 @@ Run the command on a node's machine, as root or as the node's account. From anyw
     const { clusterId, next } = await client.init(access, options['peer-secret']);
     print(`cluster ${clusterId} is formed`);
     if (access.superuser !== undefined) print(`its first user is ${access.superuser.name}`);
-    const problems = await untilServing(client);
-    if (problems.length > 0) print(`it does not serve yet: ${problems.join('; ')}. See folkmoot status`);
+    // The other nodes cannot join before the operator has taken the next step.
     if (next !== undefined) print(next);
+    else {
+      const problems = await untilServing(client);
+      if (problems.length > 0) print(`it does not serve yet: ${problems.join('; ')}. See folkmoot status`);
+    }
     return ExitCode.ok;
   },
 };

@@ -56,6 +56,7 @@ async function form(): Promise<string> {
   });
   const { code, stdout, stderr } = await init.ended;
   expect([code, stderr]).toEqual([0, '']);
+  expect(stdout).not.toContain('does not serve yet');
   return stdout;
 }
 
