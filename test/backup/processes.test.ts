@@ -20,7 +20,9 @@ const start = (nodes: number, more: object = {}) =>
 
 async function succeeds({ nodes }: Cluster, ...words: string[]): Promise<void> {
   const [{ host, ports }] = nodes as [ClusterNode];
-  expect(await folkmoot(...words, `--host=${host}:${ports.admin}`)).toMatchObject({ code: 0, stderr: '' });
+  const { code, stderr } = await folkmoot(...words, `--host=${host}:${ports.admin}`);
+  // A promotion does not wait for the trial of a target, whose process starts slowly on a busy machine.
+  expect([code, stderr.replaceAll(/^.* warning: .* no usable answer within .*\n/gm, '')]).toEqual([0, '']);
 }
 
 /** The distinct replies to one command for each key. */

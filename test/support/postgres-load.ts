@@ -42,6 +42,8 @@ export async function runSql(node: ClusterNode, sql: string): Promise<Record<str
 export async function askServer(node: ClusterNode, sql: string): Promise<unknown> {
   const lock = readFileSync(join(node.dataFolder, 'postgres', 'data', 'postmaster.pid'), 'utf8').split('\n');
   const client = new pg.Client({ host: lock[4] ?? '', user: 'postgres' });
+  // A server that stops tells its clients so, also between two requests.
+  client.on('error', () => undefined);
   await client.connect();
   const { rows } = await client.query({ text: sql, rowMode: 'array' }).finally(() => client.end());
   return rows[0]?.[0];
