@@ -1,4 +1,5 @@
 /** One node in a control group of 512 MiB, and requests for data that is larger than its heap. Each is answered or refused, and the node serves on. */
+import { mkdtempSync, rmSync } from 'node:fs';
 import { Client, type errors } from 'cassandra-driver';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -11,6 +12,8 @@ import { DEADLINE_MS } from '../support/deadline.ts';
 import { GREEDY_COMMANDS, loadHugeKeys } from '../support/greedy-commands.ts';
 
 const LIMIT_BYTES = 512 * 1_048_576;
+/** Not TMPDIR, which may lie in memory: the node's files would then count towards its limit. */
+const ON_DISK = '/var/tmp/folkmoot-memory-';
 const DATA_BYTES = 300e6;
 const LOAD_MS = 3_600_000;
 /** Some lines read or delete all the data. */
@@ -22,6 +25,7 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) 
 
 describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within 512 MiB', () => {
   let cap: MemoryCap;
+  let dataFolder: string;
   let cluster: Cluster;
   let node: ClusterNode;
   const redis = (timeout_ms = DEADLINE_MS): RespConnection =>
@@ -29,14 +33,16 @@ describe.runIf(process.platform === 'linux' && process.getuid?.() === 0)('within
 
   beforeAll(async () => {
     cap = new MemoryCap(LIMIT_BYTES);
+    dataFolder = mkdtempSync(ON_DISK);
     const addresses = (await freeAddresses(1)).map((address) => ({ ...address, launcher: cap.launcher }));
-    cluster = await createCalmCluster({ nodes: 1, addresses, options: { postgres: 'off', auth: 'off' } });
+    cluster = await createCalmCluster({ nodes: 1, addresses, dataFolder, options: { postgres: 'off', auth: 'off' } });
     [node] = cluster.nodes as [ClusterNode];
   }, DEADLINE_MS);
 
   afterAll(async () => {
     await cluster.close();
     cap.remove();
+    rmSync(dataFolder, { recursive: true });
   }, DEADLINE_MS);
 
   /** Another client writes meanwhile. */
