@@ -147,6 +147,8 @@ export class Kubelet {
       KUBERNETES_SERVICE_PORT: String(API_SERVER.port),
       FOLKMOOT_DATA: `${this.folderOf(podName, 'data')}/node`,
       FOLKMOOT_POSTGRES: 'on',
+      // These nodes run as root, while those of a real pod have an account of their own.
+      FOLKMOOT_POSTGRES_USER: 'nobody',
       ...this.environment,
     };
     for (const { name, value = '', valueFrom: { fieldRef, secretKeyRef } = {} } of pod.spec.containers[0].env ?? []) {
