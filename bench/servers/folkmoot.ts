@@ -127,9 +127,10 @@ export class FolkmootCluster implements Deployment {
   async start(): Promise<void> {
     await Promise.all(this.#hosts.map((_, index) => this.startNode(index, this.#formed)));
     if (!this.#formed) {
-      await waitUntil('folkmoot init', READY_TIMEOUT_MS, () => this.#init());
+      // A node may be ready before `init` has ended.
+      const ready = this.#processes.map((process) => process?.line('ready', READY_TIMEOUT_MS));
+      await Promise.all([waitUntil('folkmoot init', READY_TIMEOUT_MS, () => this.#init()), ...ready]);
       this.#formed = true;
-      await Promise.all(this.#processes.map((process) => process?.line('ready', READY_TIMEOUT_MS)));
     }
     await this.untilBalanced();
   }
