@@ -34,7 +34,9 @@ describe.skipIf(binaries === null)(`the upkeep of a new primary${needsPostgres}`
     const open = (database: string) =>
       WireClient.open(connect({ path: server.socketPath, signal }), { ...parameters, database });
     const pause = (duration_ms: number) => sleep(Math.min(duration_ms, 50), undefined, { signal });
-    await catchUp({ open, pause, now_ms: () => performance.now(), logger: silentLogger }, Date.now() / 1_000);
+    // The server's clock, as in a node: `Date.now()` drops the microseconds, and so can lie before an ANALYZE that has just ended.
+    const since = Number(await oneValue(server, 'SELECT extract(epoch FROM now())'));
+    await catchUp({ open, pause, now_ms: () => performance.now(), logger: silentLogger }, since);
   }
 
   test('analyses what has rows, vacuums what was never vacuumed, and leaves alone what autovacuum must', async () => {
