@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks';
 import {
   type ClusterStatus,
+  knownLag_bytes,
   type NodeStatus,
   type PostgresGroupStatus,
   postgresGroupsOf,
@@ -260,8 +261,11 @@ function Postgres({ postgres }: { readonly postgres: PostgresGroupStatus }) {
           ['Role', ({ role, alive }) => (alive ? role : 'down')],
           [
             'Lag',
-            ({ role, alive, lag_bytes }) =>
-              alive && role !== 'primary' && role !== 'down' ? size(lag_bytes) : NOTHING,
+            (server) => {
+              const { role, alive } = server;
+              const lag_bytes = alive && role !== 'primary' && role !== 'down' ? knownLag_bytes(server) : null;
+              return lag_bytes === null ? NOTHING : size(lag_bytes);
+            },
             'number',
           ],
         ]}

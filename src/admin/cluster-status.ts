@@ -119,6 +119,14 @@ export function pendingSettingsOf({
   }));
 }
 
+/** Null for a server that has not said how far it is: one that was not heard, or is being copied. */
+export function knownLag_bytes({
+  replayed,
+  lag_bytes,
+}: Pick<PostgresServerStatus, 'replayed' | 'lag_bytes'>): number | null {
+  return replayed === '0/0' ? null : lag_bytes;
+}
+
 export interface PostgresMoveStatus {
   readonly database: string;
   readonly from: number;
@@ -160,9 +168,9 @@ export interface PostgresServerStatus {
   /** It is a member as a reader, whatever its role is at the moment. */
   readonly reader?: boolean;
   readonly alive: boolean;
-  /** How far it has replayed the log, as PostgreSQL writes it: 0/3000148. */
+  /** How far it has replayed the log, as PostgreSQL writes it: 0/3000148. 0/0 when that is not known. */
   readonly replayed: string;
-  /** Bytes of the log that it still has to replay. */
+  /** Bytes of the log that it still has to replay. It means nothing while `replayed` is 0/0. */
   readonly lag_bytes: number;
   /** How often it has been copied without following the primary in between; left out below two. */
   readonly copiesInARow?: number;

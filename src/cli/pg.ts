@@ -1,6 +1,6 @@
 /** `folkmoot pg`: the groups of PostgreSQL servers, as operators see and change them. */
 import type { AdminClient } from '../admin/admin-client.ts';
-import { type PostgresStatus, pendingSettingsOf, postgresGroupsOf } from '../admin/cluster-status.ts';
+import { knownLag_bytes, type PostgresStatus, pendingSettingsOf, postgresGroupsOf } from '../admin/cluster-status.ts';
 import { count } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { findNode, throughNode } from './admin-host.ts';
@@ -88,15 +88,12 @@ async function showStatus(client: AdminClient, _words: readonly string[], { opti
   return shown.every(({ availability }) => availability === 'serving') ? ExitCode.ok : ExitCode.failed;
 }
 
-/** What the status has for a server that has not said how far it is. */
-const NO_POSITION = '0/0';
-
 export function groupLines(group: PostgresStatus, which = '', absence = 'DEAD'): string[] {
   const rows = group.servers.map(({ node, name, role, alive, replayed, lag_bytes, note }) => [
     String(node),
     name,
     alive ? role : absence,
-    ...(replayed === NO_POSITION ? ['?', '?'] : [replayed, count(lag_bytes)]),
+    ...(knownLag_bytes({ replayed, lag_bytes }) === null ? ['?', '?'] : [replayed, count(lag_bytes)]),
     note,
   ]);
   const columns = [left('id'), left('name'), left('role'), right('replayed'), right('behind'), left('doing')];

@@ -2,7 +2,7 @@
 
 import { count } from '../../base/count.ts';
 import { shellLine } from '../../base/shell-line.ts';
-import { type PostgresGroupStatus, type PostgresStatus, postgresGroupsOf } from '../cluster-status.ts';
+import { knownLag_bytes, type PostgresGroupStatus, type PostgresStatus, postgresGroupsOf } from '../cluster-status.ts';
 import type { Checkup, Finding } from './checkup.ts';
 import { extensionFindings, SWITCHOVER_LOSS } from './extension-findings.ts';
 import { transactionFindings } from './transaction-findings.ts';
@@ -68,10 +68,11 @@ function* groupFindings(postgres: PostgresGroupStatus, mayBeStarting: (node: num
     };
     return;
   }
-  for (const { node, name, role, reader, alive, lag_bytes, note, copiesInARow = 0 } of postgres.servers) {
+  for (const { node, name, role, reader, alive, replayed, lag_bytes, note, copiesInARow = 0 } of postgres.servers) {
     const isDown = role === 'down';
     if (!alive || copiesInARow >= 2 || !(isDown || lag_bytes > STANDBY_LAG_BYTES_MAX)) continue;
-    const state = isDown ? 'does not follow the primary' : `is ${count(Math.round(lag_bytes / 1e6))} MB behind`;
+    const follows = !isDown && knownLag_bytes({ replayed, lag_bytes }) !== null;
+    const state = follows ? `is ${count(Math.round(lag_bytes / 1e6))} MB behind` : 'does not follow the primary';
     const isEarly = isDown && [node, postgres.primary].some(mayBeStarting);
     yield {
       code: 'postgres-standby',

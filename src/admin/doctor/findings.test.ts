@@ -128,3 +128,10 @@ test('a standby is not to be copied anew while nodes have just started', () => {
   expect(cureAfter(5)).toMatch(/^Wait/);
   expect(cureAfter(600)).toContain('pg reinit');
 });
+
+test('only a server that has said how far it is has a lag', () => {
+  const problemAt = (replayed: string) =>
+    findingsOf(checkup({ postgres: { ...POSTGRES, servers: [{ ...STANDBY, replayed, lag_bytes: 1e9 }] } }))[0]?.problem;
+  expect(problemAt('0/3000148')).toBe('PostgreSQL on db-2 is 1,000 MB behind');
+  expect(problemAt('0/0')).toBe('PostgreSQL on db-2 does not follow the primary');
+});

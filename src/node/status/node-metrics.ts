@@ -1,5 +1,6 @@
 /** What `/metrics` says about a node beside the process itself: every number is read when somebody scrapes. */
 
+import { knownLag_bytes } from '../../admin/cluster-status.ts';
 import type { Metrics, Sample } from '../../base/metrics.ts';
 import { memoryBudget_bytes, usedMemory_bytes } from '../../base/process-memory.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
@@ -169,10 +170,10 @@ export function registerPostgresMetrics(metrics: Metrics, groups: PostgresGroups
   });
   metrics.gauges('folkmoot_postgres_group_lag_bytes', 'WAL that a server has yet to replay', ['group', 'server'], () =>
     groups.all.flatMap((one) =>
-      (groupStatus(one)?.servers ?? []).map(({ name, lag_bytes }) => ({
-        labels: { group: String(one.id), server: name },
-        value: lag_bytes,
-      })),
+      (groupStatus(one)?.servers ?? []).flatMap((server) => {
+        const value = knownLag_bytes(server);
+        return value === null ? [] : [{ labels: { group: String(one.id), server: server.name }, value }];
+      }),
     ),
   );
   metrics.gauge('folkmoot_postgres_moving', '1 while a database moves to a new group', () =>
