@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { NEEDS, type NeedName } from './all/needs.ts';
 import { changesOf, commitOf, thisHost } from './all/origin.ts';
 import { type Benchmark, PLAN } from './all/plan.ts';
-import { EDITION, type Figure, joinRounds, mismatchOf, type Origin, type Result } from './all/result.ts';
+import { type Figure, joinRounds, mismatchOf, type Origin, type Result } from './all/result.ts';
 import { RUN_FOLDER, readResults, removeResults, SMOKE_FOLDER, saveResult } from './all/saved.ts';
 import { commandOf, runStep } from './all/step.ts';
 import { coresInUse } from './measure/machine.ts';
@@ -102,7 +102,6 @@ async function measure(benchmark: Benchmark): Promise<Result> {
     benchmark: name,
     ...origin,
     version: (JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string }).version,
-    edition: EDITION,
     date,
     duration_s: Math.round((performance.now() - began_ms) / 1_000),
     coresBusyBefore,

@@ -34,12 +34,22 @@ export const PLAN: readonly Benchmark[] = [
     ],
   },
   {
+    name: 'sweep',
+    steps: [
+      {
+        command: 'sweep redis sql --rounds=3',
+        smoke: '--rounds=1 --turn-ms=5 --only=^(GET|SET|SELECT|INSERT|UPDATE)',
+        needs: ['redis', 'postgres', 'pgbouncer'],
+      },
+    ],
+  },
+  {
     name: 'latency',
     steps: [
       // Three rounds of 22 s, which include the flush that a busy tablet may put off for a minute.
       { command: 'latency mixed --rounds=1 --scale=0.36', smoke: '--scale=0.005', needs: ['redis', 'redis-cli'] },
       {
-        command: 'latency key-expiry cql-expiry warm-up connections --rounds=1',
+        command: 'latency key-expiry cql-expiry warm-up connections blocked-workers --rounds=1',
         smoke: '--scale=0.002',
         needs: ['redis'],
       },

@@ -2,12 +2,6 @@
 
 export const FOLKMOOT = 'Folkmoot';
 
-/**
- * Rises when the tables get figures that the saved run lacks, so that it stays publishable until the next one (publish/cells.ts).
- * 1: release 0.6. 2: the cheap load, CPU time beside the rates, one node, and TLS.
- */
-export const EDITION = 2;
-
 export interface Figure {
   /** What was measured. */
   readonly row: string;
@@ -38,8 +32,6 @@ export interface Origin {
 export interface Result extends Origin {
   readonly benchmark: string;
   readonly version: string;
-  /** 1 when left out. */
-  readonly edition?: number;
   readonly date: string;
   readonly duration_s: number;
   /** Cores that other programs used just before. */

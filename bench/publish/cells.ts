@@ -14,8 +14,6 @@ export interface Cell {
   readonly over?: Place;
   /** Its title says that it was measured once or twice. */
   readonly hasFewRounds?: true;
-  /** A run of an earlier edition has not measured it. */
-  readonly edition?: number;
 }
 
 export function figure(row: string, column: string): Cell {
@@ -28,10 +26,6 @@ export function ratio(row: string, column: string, over: string): Cell {
 
 export function once(cell: Cell): Cell {
   return { ...cell, hasFewRounds: true };
-}
-
-export function since(edition: number, cells: readonly Cell[]): Cell[] {
-  return cells.map((cell) => ({ ...cell, edition }));
 }
 
 /** Why `result` cannot fill the cell. A smoke run has one round of everything. */

@@ -22,7 +22,9 @@ const READ_PORT = "read port, a standby's node";
 
 export const CHART_ROWS: readonly ChartRow[] = [
   row(REDIS, 'GET', 'redis', 'million-get', 'Redis'),
+  row(REDIS, 'GET with TLS', 'redis', 'tls-get', 'Redis'),
   row(REDIS, 'SET', 'redis', 'million-set', 'Redis'),
+  row(REDIS, 'SET with TLS', 'redis', 'tls-set', 'Redis'),
   row(REDIS, 'LPUSH, pipeline 16', 'redis', 'lpush-p16', 'Redis'),
   row(REDIS, 'GET that misses the read cache, pipeline 16', 'store', 'get-p16', 'Redis'),
   row(OTHERS, 'The same GET / Kvrocks', 'store', 'get-p16', 'Kvrocks'),

@@ -2,10 +2,10 @@
 import { PLAN } from '../all/plan.ts';
 import { mismatchOf, type Result } from '../all/result.ts';
 import { spreadOf, spreadText, sum } from '../statistics.ts';
-import { type Cell, lacksOfCell, roundsOf } from './cells.ts';
+import { lacksOfCell, roundsOf } from './cells.ts';
 import { drawChart } from './chart.ts';
 import { CHART_ROWS } from './chart-rows.ts';
-import { type Row, TABLES, type Table } from './tables.ts';
+import { TABLES, type Table } from './tables.ts';
 
 export interface Publication {
   /** Markdown, by the name of its block. */
@@ -18,7 +18,7 @@ export function publicationOf(results: readonly Result[]): Publication {
   const refusals = refusalsOf(results);
   if (refusals.length > 0) throw new Error(`These results cannot be published:\n${refusals.join('\n')}`);
   const resultOf = (name: string): Result => results.find(({ benchmark }) => benchmark === name) as Result;
-  const tables = [...Map.groupBy(tablesOf(results[0] as Result), ({ block }) => block)].map(
+  const tables = [...Map.groupBy(TABLES, ({ block }) => block)].map(
     ([block, its]) => [block, its.map((table) => tableText(table, resultOf(table.benchmark))).join('\n\n')] as const,
   );
   const groups = [...new Set(CHART_ROWS.map(({ group }) => group))].map((group) => ({
@@ -38,24 +38,10 @@ export function publicationOf(results: readonly Result[]): Publication {
 export function lacksOf(result: Result): string[] {
   const isIts = ({ benchmark }: { readonly benchmark: string }): boolean => benchmark === result.benchmark;
   const cells = [
-    ...tablesOf(result)
-      .filter(isIts)
-      .flatMap(({ rows }) => rows.flatMap(([, ...cells]) => cells)),
+    ...TABLES.filter(isIts).flatMap(({ rows }) => rows.flatMap(([, ...cells]) => cells)),
     ...CHART_ROWS.filter(isIts).map(({ cell }) => cell),
   ];
   return [...new Set(cells.flatMap((cell) => (cell === null ? [] : lacksOfCell(cell, result))))];
-}
-
-/** Without the rows, columns and tables of which a run of that edition has measured nothing. */
-function tablesOf({ edition = 1 }: Result): Table[] {
-  const isMeasured = (cell: Cell | null | undefined): boolean => Boolean(cell) && (cell?.edition ?? 1) <= edition;
-  return TABLES.flatMap((table) => {
-    const kept = table.rows.filter(([, ...cells]) => cells.some(isMeasured));
-    const isKept = (_: unknown, at: number): boolean => kept.some(([, ...cells]) => isMeasured(cells[at]));
-    const [corner = '', ...columns] = table.head;
-    const rows = kept.map(([title, ...cells]): Row => [title, ...cells.filter(isKept)]);
-    return rows.length === 0 ? [] : [{ ...table, head: [corner, ...columns.filter(isKept)], rows }];
-  });
 }
 
 export function tableText({ head, rows }: Table, result: Result): string {

@@ -1,6 +1,6 @@
 /** The tables of docs/performance.md. Their rows are fixed here, so a row cannot drop out because of how it has turned out. */
 import { FOLKMOOT } from '../all/result.ts';
-import { type Cell, figure, once, ratio, since } from './cells.ts';
+import { type Cell, figure, once, ratio } from './cells.ts';
 
 /** Null leaves a cell empty. */
 export type Row = readonly [title: string, ...cells: (Cell | null)[]];
@@ -20,10 +20,15 @@ const GAP_DOORS = ['redis, cluster port', 'redis, single-endpoint port', 'cassan
 const ours = (row: string): Cell => figure(row, FOLKMOOT);
 const beside = (row: string, peer: string): Cell[] => [ours(row), figure(row, peer), ratio(row, FOLKMOOT, peer)];
 /** The servers' CPU time for a request, and its ratio to each peer's. */
-const cpuCells = (row: string, ...peers: string[]): Cell[] =>
-  since(2, [ours(`${row}, CPU`), ...peers.map((peer) => ratio(`${row}, CPU`, FOLKMOOT, peer))]);
-const rateAndCpu = (row: string, ...peers: string[]): Cell[] =>
-  since(2, [ours(row), ...peers.map((peer) => ratio(row, FOLKMOOT, peer)), ...cpuCells(row, ...peers)]);
+const cpuCells = (row: string, ...peers: string[]): Cell[] => [
+  ours(`${row}, CPU`),
+  ...peers.map((peer) => ratio(`${row}, CPU`, FOLKMOOT, peer)),
+];
+const rateAndCpu = (row: string, ...peers: string[]): Cell[] => [
+  ours(row),
+  ...peers.map((peer) => ratio(row, FOLKMOOT, peer)),
+  ...cpuCells(row, ...peers),
+];
 const atDoors = (row: string): Cell[] => DOORS.map((door) => figure(row, door));
 
 /** From the name of a figure's row to its title. */
@@ -31,10 +36,10 @@ function rows(titles: Readonly<Record<string, string>>, cellsOf: (row: string) =
   return Object.entries(titles).map(([row, title]) => [title, ...cellsOf(row)]);
 }
 
-function sql(title: string, row: string, way: string, edition = 1): Row {
+function sql(title: string, row: string, way: string): Row {
   const cpu = `${row}, CPU`;
   const cells = [figure(row, way), ratio(row, way, 'PgBouncer'), figure(cpu, way), figure(cpu, 'PgBouncer')];
-  return [title, ...since(edition, cells)];
+  return [title, ...cells];
 }
 
 function scale(title: string, work: string, side: string): Row {
@@ -127,7 +132,7 @@ export const TABLES: readonly Table[] = [
     benchmark: 'redis',
     head: ['one client of one node, median, µs', FOLKMOOT, 'one Redis', 'ratio'],
     rows: rows({ 'one-get-lone': 'GET', 'one-tls-get-lone': 'GET with TLS' }, (row) =>
-      since(2, beside(`${row}, median`, 'one Redis')),
+      beside(`${row}, median`, 'one Redis'),
     ),
   },
   {
@@ -138,6 +143,26 @@ export const TABLES: readonly Table[] = [
       ...beside(row, `${FOLKMOOT}, cluster port`),
       ...cpuCells(row, `${FOLKMOOT}, cluster port`),
     ]),
+  },
+  {
+    block: 'sweep',
+    benchmark: 'sweep',
+    head: [
+      'CPU time / that of the peer, in one run',
+      'operations',
+      'geometric mean',
+      'of reads',
+      'of writes',
+      'the worst',
+    ],
+    rows: rows(
+      {
+        'The node': 'one node / one Redis',
+        'The gateway': 'the SQL gateway / PgBouncer',
+        'With PostgreSQL': 'the same, with PostgreSQL on both sides',
+      },
+      (row) => ['operations', 'all', 'reads', 'writes', 'worst'].map((column) => once(figure(row, column))),
+    ),
   },
   {
     block: 'latency',
@@ -155,7 +180,7 @@ export const TABLES: readonly Table[] = [
     benchmark: 'latency',
     head: ['memory of an idle connection, in one run, KB', FOLKMOOT, 'Redis'],
     rows: rows({ plain: 'without TLS', 'with TLS': 'with TLS' }, (kind) =>
-      since(2, [ours(`connections: ${kind}, KB`), ours(`connections: ${kind}, of Redis, KB`)]).map(once),
+      [ours(`connections: ${kind}, KB`), ours(`connections: ${kind}, of Redis, KB`)].map(once),
     ),
   },
   {
@@ -171,6 +196,9 @@ export const TABLES: readonly Table[] = [
           "A million rows expire at once: another client's longest wait, ms",
         'cql-expiry: until the statements are answered, s':
           'A query that meets those rows, with 2 s of waiting for them to expire, s',
+        "blocked-workers: on the leader's node, ms":
+          "A thousand blocked workers on the leader's node get a job each, ms",
+        'blocked-workers: on another node, ms': 'The same on another node, ms',
         'warm-up: third second / warm': "A new cluster's writes in its third second / those once it is warm",
       },
       (row) => [once(ours(row))],
@@ -216,7 +244,7 @@ export const TABLES: readonly Table[] = [
       ),
       ...rows(
         { 'select with TLS': 'SELECT of one row with TLS', 'insert with TLS': 'INSERT of one row with TLS' },
-        (row) => since(2, cqlCells(row)),
+        (row) => cqlCells(row),
       ),
     ],
   },
@@ -227,8 +255,8 @@ export const TABLES: readonly Table[] = [
     rows: [
       sql("reads at the primary's node", 'Reads', "the primary's node"),
       sql('reads at another node', 'Reads', 'another node'),
-      sql("reads with TLS at the primary's node", 'Reads with TLS', "the primary's node", 2),
-      sql('reads with TLS at another node', 'Reads with TLS', 'another node', 2),
+      sql("reads with TLS at the primary's node", 'Reads with TLS', "the primary's node"),
+      sql('reads with TLS at another node', 'Reads with TLS', 'another node'),
       sql('reads by 60 clients', 'Reads, 60 clients', "the primary's node"),
       sql("the read port of a standby's node", 'Reads', "read port, a standby's node"),
       sql('the same beside 100 commits a second', 'Reads beside 100 commits/s', "read port, a standby's node"),
@@ -357,6 +385,16 @@ export const TABLES: readonly Table[] = [
     rows: Object.entries({ 'get-50': 'GET', 'set-50': 'SET', 'set-50-p16': 'SET, pipeline 16' }).flatMap(
       ([work, title]) => [scale(title, work, FOLKMOOT), scale(`${title}, on Redis Cluster`, work, 'Redis Cluster')],
     ),
+  },
+  {
+    block: 'scale',
+    benchmark: 'scale',
+    head: ['by the cheap load, a second', 'nine nodes', 'three clusters of three', 'ratio'],
+    rows: rows({ 'set-50, cheap load': 'SET', 'set-50-p16, cheap load': 'SET, pipeline 16' }, (row) => [
+      figure(row, 'nine nodes'),
+      figure(row, 'three clusters'),
+      ratio(row, 'nine nodes', 'three clusters'),
+    ]),
   },
   {
     block: 'growth',

@@ -1,4 +1,5 @@
 /** Measures the cases of one door. The sides take turns, and a ratio is taken round by round. */
+import { record } from '../all/record.ts';
 import { exactCpuOf_us } from '../measure/processes.ts';
 import type { Profiler } from '../speed/profiler.ts';
 import { ratiosOf, spreadOf, spreadText, sum } from '../statistics.ts';
@@ -115,8 +116,11 @@ export async function sweep<S extends Side>(
       hasFailed = true;
     }
   }
-  for (const [index, list] of ratios.entries())
-    if (list.length > 0) console.log(`\n${measures[index]} / ${peer?.name}: ${summaryOf(list)}`);
+  for (const [index, list] of ratios.entries()) {
+    if (list.length === 0) continue;
+    console.log(`\n${measures[index]} / ${peer?.name}: ${summaryOf(list)}`);
+    recordSummary(measures[index] as string, list);
+  }
   return !hasFailed;
 }
 
@@ -158,12 +162,22 @@ async function measureCase<S extends Side>(
 
 const medianText = (values: readonly number[]): string => spreadText([spreadOf(values).median]);
 
-function summaryOf(ratios: readonly Ratio[]): string {
+function meansOf(ratios: readonly Ratio[]): { group: string; mean: number; count: number }[] {
   const groups = { all: ratios, ...Object.groupBy(ratios, ({ isWrite }) => (isWrite ? 'writes' : 'reads')) };
-  const means = Object.entries(groups).map(([group, list]) => {
+  return Object.entries(groups).map(([group, list]) => {
     const mean = Math.exp(sum(list.map(({ value }) => Math.log(value))) / list.length);
-    return `${spreadText([mean])} over ${group} (${list.length})`;
+    return { group, mean, count: list.length };
   });
+}
+
+function recordSummary(measure: string, ratios: readonly Ratio[]): void {
+  for (const { group, mean } of meansOf(ratios)) record(measure, group, [mean]);
+  record(measure, 'worst', [Math.max(...ratios.map(({ value }) => value))]);
+  record(measure, 'operations', [ratios.length]);
+}
+
+function summaryOf(ratios: readonly Ratio[]): string {
+  const means = meansOf(ratios).map(({ group, mean, count }) => `${spreadText([mean])} over ${group} (${count})`);
   const worst = ratios.toSorted((a, b) => b.value - a.value).slice(0, WORST_SHOWN);
   const lines = worst.map(({ name, value }) => `  ${spreadText([value]).padStart(6)}  ${name}`);
   return `the geometric mean is ${means.join(', ')}. The worst are:\n${lines.join('\n')}`;

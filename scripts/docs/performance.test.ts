@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { PLAN } from '../../bench/all/plan.ts';
-import { EDITION, type Figure, joinRounds, mismatchOf, type Result } from '../../bench/all/result.ts';
+import { type Figure, joinRounds, mismatchOf, type Result } from '../../bench/all/result.ts';
 import { RUN_FOLDER, readResults } from '../../bench/all/saved.ts';
 import { fillBlocks } from '../../bench/publish/blocks.ts';
 import { type Cell, figure, once, ratio } from '../../bench/publish/cells.ts';
@@ -13,7 +13,7 @@ const COMMIT = 'c0ffee12'.repeat(5);
 const HOST = { id: 'one', processor: 'Abacus', cores: 2, memory_gib: 8, kernel: '6.1', node: 'v20.20.2' };
 
 function resultOf(benchmark: string, figures: readonly Figure[]): Result {
-  const when = { version: '0.6.0', edition: EDITION, date: '2027-01-05', duration_s: 250, coresBusyBefore: 0 };
+  const when = { version: '0.6.0', date: '2027-01-05', duration_s: 250, coresBusyBefore: 0 };
   return { benchmark, commit: COMMIT, host: HOST, isSmoke: false, ...when, commands: [], peers: ['etcd 3.4'], figures };
 }
 
@@ -101,31 +101,24 @@ describe('the tables and the chart', () => {
     expect(readFileSync('docs/performance.svg', 'utf8')).toBe(chart);
   });
 
-  test('a whole run gives every block and a chart of eleven rows, losing ones included, without a commit', () => {
+  test('a whole run gives every block and a chart of thirteen rows, losing ones included, without a commit', () => {
     const { blocks, chart } = publicationOf(wholeRun());
     expect([...blocks.keys()]).toEqual(['run', ...new Set(TABLES.map(({ block }) => block))]);
     expect(blocks.get('run')).toMatch(
-      /0\.6\.0 on Node\.js 20\.20\.2, which took 50 minutes.*Abacus.*were etcd 3\.4\.$/s,
+      /0\.6\.0 on Node\.js 20\.20\.2, which took 54 minutes.*Abacus.*were etcd 3\.4\.$/s,
     );
-    expect(CHART_ROWS).toHaveLength(11);
-    expect(chart.match(/<g class="loses">/g)).toHaveLength(11);
+    expect(CHART_ROWS).toHaveLength(13);
+    expect(chart.match(/<g class="loses">/g)).toHaveLength(13);
     expect([chart, ...blocks.values()].join()).not.toMatch(/c0ffee|NaN|undefined/);
   });
 
-  test('a run of this edition fills the same page, with TLS and CPU time', () => {
+  test('a whole run fills the page, with TLS and CPU time', () => {
     const { blocks } = publicationOf(wholeRun());
     expect(() => fillBlocks(readFileSync('docs/performance.md', 'utf8'), blocks)).not.toThrow();
     for (const block of ['redis', 'cql', 'sql']) {
       expect(blocks.get(block)).toContain('with TLS');
       expect(blocks.get(block)).toContain('CPU');
     }
-  });
-
-  test('only a run of an earlier edition may lack the newer figures', () => {
-    const saved = readResults(RUN_FOLDER).find(({ benchmark }) => benchmark === 'cql') as Result;
-    const figures = saved.figures.filter(({ row }) => !/TLS|CPU/.test(row));
-    expect(lacksOf({ ...saved, figures, edition: 1 })).toEqual([]);
-    expect(lacksOf({ ...saved, figures, edition: EDITION })).toContain('cql: "select with TLS" of Folkmoot is missing');
   });
 
   const withRounds = (...rounds: number[]): Result[] =>
