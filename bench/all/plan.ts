@@ -25,9 +25,8 @@ export const PLAN: readonly Benchmark[] = [
         needs: ['redis', 'redis-cli'],
       },
       {
-        // Writes that last until a flush would add four minutes.
         command:
-          'speed tls-get tls-set one-get one-get-p16 one-get-lone one-set one-tls-get one-tls-get-p16 one-tls-get-lone one-tls-set --commit=none --seconds=1 --warmup=0.5 --unbroken-writes=2',
+          'speed tls-get tls-set one-get one-get-p16 one-get-lone one-set one-tls-get one-tls-get-p16 one-tls-get-lone one-tls-set --commit=none --seconds=2 --warmup=0.5 --unbroken-writes=22',
         smoke: '--keys=2000 --rounds=1 --seconds=0.5 --unbroken-writes=0.5 --warmup=0.1',
         needs: ['redis', 'redis-cli'],
       },

@@ -107,9 +107,7 @@ export const TABLES: readonly Table[] = [
       '/ Redis Cluster',
       '/ without TLS',
     ],
-    rows: rows({ 'tls-get': 'GET', 'tls-set': 'SET, before a flush' }, (row) =>
-      rateAndCpu(row, 'Redis', `${FOLKMOOT} without TLS`),
-    ),
+    rows: rows({ 'tls-get': 'GET', 'tls-set': 'SET' }, (row) => rateAndCpu(row, 'Redis', `${FOLKMOOT} without TLS`)),
   },
   {
     block: 'redis',
@@ -121,8 +119,8 @@ export const TABLES: readonly Table[] = [
         'one-tls-get': 'GET with TLS',
         'one-get-p16': 'GET, pipeline 16',
         'one-tls-get-p16': 'GET with TLS, pipeline 16',
-        'one-set': 'SET, before a flush',
-        'one-tls-set': 'SET with TLS, before a flush',
+        'one-set': 'SET',
+        'one-tls-set': 'SET with TLS',
       },
       (row) => rateAndCpu(row, 'one Redis'),
     ),
