@@ -247,7 +247,7 @@ async function measurePromotion(
 ): Promise<void> {
   const promote = async (): Promise<number[]> => {
     const began_ms = performance.now();
-    return (await firstWrites(standby, command(standby, 'promote', '--keep-primary'))).map(
+    return (await firstWrites(standby, command(standby, 'promote', '--keep-primary', '--without-target'))).map(
       (at_ms) => (at_ms - began_ms) / 1_000,
     );
   };
